@@ -20,7 +20,6 @@ from pykbroker.workbench.sql.model import (
     QueryError,
     Result,
     Source,
-    UndecodableRecord,
 )
 from pykbroker.workbench.sql.statement import Statement, quoted, without_quotes
 
@@ -35,6 +34,7 @@ _SETTINGS: Final[dict[str, Any]] = {
     "autoinstall_known_extensions": False,
     "autoload_known_extensions": False,
     "python_enable_replacements": False,
+    "disabled_optimizers": "type_pushdown",  # it would cast a cell as CSV text, and not as JSON
 }
 _DASHED_WORD: Final = re.compile(r"\b\w++(?:-\w++)++")
 _MISSING_COLUMN: Final = re.compile(r"""[Cc]olumn (?:named )?["']([^"']+)["'](?: not found| does not exist|$)""")
@@ -85,13 +85,10 @@ def run_query(
         yield Result(columns, rows, [table.summary() for table in tables.values()])
 
 
-def columns_of(source: Source, topics: list[str], *, folder: Path) -> dict[str, list[Column]]:
+def columns_of(source: Source, topic: str, *, folder: Path) -> list[Column]:
     """Returns the columns that fit the records which `source` reads. Raises QueryError."""
-    found = {}
-    for topic in topics:
-        with run_query(source, f"select * from {quoted(topic)} limit 0", folder=folder) as result:
-            found[topic] = result.columns
-    return found
+    with run_query(source, f"select * from {quoted(topic)} limit 0", folder=folder) as result:
+        return result.columns
 
 
 @contextmanager
@@ -142,7 +139,7 @@ def _parsed(connection: DuckDBPyConnection, query: str, source: Source) -> State
     if tree.get("error_type") != "parser":
         return Statement(tree)
     message = tree["error_message"]
-    if topic := without_quotes(query, (name for name in source.topics() if not name.isalpha())):
+    if topic := without_quotes(query, source.topics()):
         raise QueryError(f"{message}. The topic's name needs quotes: {quoted(topic)}")
     for word in _DASHED_WORD.finditer(query):
         if word.start() <= int(tree.get("position", -1)) < word.end():
@@ -164,15 +161,15 @@ def _require(topics: list[str], known: Collection[str]) -> None:
 def _explained(text: str, query: str, tables: list[Table]) -> QueryError:
     """Replaces DuckDB's suggestions for a missing column, because it knows only the columns that the query names."""
     first_line = text.partition("\n")[0]
+    known = [*(column for table in tables for column in table.columns.values()), *RECORD_COLUMNS]
+    if name := without_quotes(query, known):
+        return QueryError(f"{first_line.rstrip('!')}. The field's name needs quotes: {quoted(name)}")
     if not (match := _MISSING_COLUMN.search(first_line)):
         return QueryError(_message(text))
     missing = f"there is no column {words.name(match[1])}"
-    known = [*(column for table in tables for column in table.columns.values()), *RECORD_COLUMNS]
-    if (name := without_quotes(query, known)) and match[1] in name:
-        return QueryError(f"{missing}. The field's name needs quotes: {quoted(name)}")
     for table in tables:
         if not table.columns and table.first_problem:
-            return UndecodableRecord(f"{missing}, and {table.first_problem}")
+            return QueryError(f"{missing}, and {table.first_problem}")
     if match[1].lower() in map(str.lower, known):  # it is a column of another table, or outside a subquery
         missing = first_line.rstrip("!")
     elif near := closest(match[1], known):

@@ -13,7 +13,7 @@ from pykbroker.workbench.sql.types import can_be_struct
 _MAX_DEPTH: Final = 16
 _LONG_INTEGER: Final = r"(^|[\[:,])-?\d{16,}($|[\]},])"  # a double may not hold it
 _HUGE_INTEGER: Final = r"(^|[\[:,])-?(9\d{18}|\d{20,})($|[\]},])"  # a BIGINT may not hold it
-_NAMES: Final = {"UBIGINT": "BIGINT", "HUGEINT": "BIGINT", "NULL": "VARCHAR"}
+_NAMES: Final = {"UBIGINT": "BIGINT", "HUGEINT": "BIGINT"}
 
 
 def field_names(file: DuckDBPyRelation) -> list[str] | None:

@@ -5,7 +5,7 @@ The file has a line for each record that is no tombstone. A cell is a number or 
 """
 
 import re
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator
 from itertools import repeat
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -58,7 +58,7 @@ class Lines:
         self.has_problems = self.has_binary_keys = False
         self._topic, self._needs = topic, needs
         self._spool = Spool()
-        self._last: dict[bytes, tuple[int, int]] = {}  # the partition and the offset of each key's last record
+        self._last: dict[Hashable, tuple[int, int]] = {}  # the partition and the offset of each key's last record
 
     def close(self) -> None:
         self._spool.close()
@@ -88,20 +88,18 @@ class Lines:
             if has_schemas or (names and needs.column("_headers"))
             else [],
         )
-        self._spool.add((*block, keys if needs.latest else []))
+        self._spool.add(tuple(block))
 
     def _note_keys(self, records: list[Record]) -> None:
-        last = self._last
-        for _, partition, offset, key, _, _, _ in records:
+        last, identity_of = self._last, self.key.identity
+        for _, partition, offset, key, _, headers, _ in records:
             if key is not None:
-                if (earlier := last.get(key)) and earlier[0] != partition:
+                if (earlier := last.get(identity := identity_of(key, headers))) and earlier[0] != partition:
                     raise QueryError(
                         f"the key {words.key(key)} is in the partitions {min(earlier[0], partition)} and "
-                        f"{max(earlier[0], partition)} of {words.name(self._topic)}, so it has no last record. To "
-                        "choose by time, query the topic with `qualify row_number() over (partition by _key order by "
-                        "_timestamp desc) = 1`"
+                        f"{max(earlier[0], partition)} of {words.name(self._topic)}, so it has no last record"
                     )
-                last[key] = partition, offset
+                last[identity] = partition, offset
 
     @property
     def cells(self) -> dict[str, str]:
@@ -117,14 +115,15 @@ class Lines:
     def write(self, path: Path, *, checks_json: bool = False) -> None:
         """Writes the file. Values that look like JSON objects are not parsed, unless `checks_json`."""
         with path.open("wb") as file:
-            for *parts, stored_keys in self._spool.blocks():
-                cells = self._cells(_Block(*parts), stored_keys, checks_json)
+            latest = set(self._last.values())
+            for parts in self._spool.blocks():
+                cells = self._cells(_Block(*parts), latest, checks_json)
                 lines = list(map(SEPARATOR.join, zip(*cells, strict=False)))
                 self.max_line_bytes = max(self.max_line_bytes, *map(len, lines))
                 file.write(b"\n".join(lines))
                 file.write(b"\n")
 
-    def _cells(self, block: _Block, stored_keys: list[bytes], checks_json: bool) -> Iterator[Iterable[bytes]]:
+    def _cells(self, block: _Block, latest: set[tuple[int, int]], checks_json: bool) -> Iterator[Iterable[bytes]]:
         needs, number = self._needs, b"%d".__mod__
         headers = block.headers or [()] * len(block.offsets)
         yield map(number, block.partitions)
@@ -132,8 +131,7 @@ class Lines:
         if needs.column("_timestamp"):
             yield map(number, block.timestamps)
         if needs.latest:
-            places = zip(stored_keys, block.partitions, block.offsets, strict=True)
-            yield (b"1" if self._last.get(key) == (partition, offset) else b"0" for key, partition, offset in places)
+            yield (b"1" if place in latest else b"0" for place in zip(block.partitions, block.offsets, strict=True))
         if needs.column("_headers"):
             yield map(_headers, headers)
         if needs.column("_key"):

@@ -51,6 +51,9 @@ class Source(Protocol):
     def schema(self, subject: str, key: "SchemaKey") -> "Schema":
         """Returns the schema with an id or a GUID. `subject` selects its context. Raises LookupError or ValueError."""
 
+    def version(self, subject: str, number: int) -> int:
+        """Returns the version of the subject that has the schema with this id, or 0."""
+
     def latest_schema(self, subject: str) -> "Schema | None":
         """Returns the subject's latest version, if there is one. It gives an empty topic its columns."""
 
@@ -67,7 +70,7 @@ class TableSummary(NamedTuple):
 
     `undecodable` records have null fields, or are left out if `is_skipping`. An open transaction has kept `hidden`
     offsets from being read. `renamed` has the column of each field whose name was taken. `doubt` is a sentence if the
-    data may mean something else.
+    data may mean something else. `first_problem` names an undecodable record.
     """
 
     topic: str
@@ -78,6 +81,7 @@ class TableSummary(NamedTuple):
     hidden: int
     renamed: dict[str, str]
     doubt: str | None
+    first_problem: str | None
 
 
 class Result(NamedTuple):
@@ -97,7 +101,8 @@ def gaps_of(tables: Iterable[TableSummary]) -> Iterator[str]:
         topic = words.name(table.topic)
         if table.undecodable:
             outcome = "Left out" if table.is_skipping else "Gave null fields to"
-            yield f"{outcome} {words.count(table.undecodable, 'record')} of {topic} that could not be decoded."
+            records = words.count(table.undecodable, "record")
+            yield f"{outcome} {records} of {topic} that could not be decoded. For example, {table.first_problem}"
         if table.hidden:
             yield f"An open transaction hides the last {words.count(table.hidden, 'offset')} of {topic}."
         for field, column in table.renamed.items():

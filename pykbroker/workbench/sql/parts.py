@@ -1,6 +1,7 @@
 """Decodes the keys or the values of one topic, whose records may have many schemas."""
 
 import json
+from collections.abc import Hashable
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast
 
@@ -44,6 +45,8 @@ class Part:
         self._schemas: dict[SchemaKey, Schema] = {}
         self._unknown: dict[SchemaKey, str] = {}  # with the reason
         self._writers: dict[_Writer, types.Type] = {}  # in the order of their first records
+        self._names: dict[SchemaKey, tuple[str, ...]] = {}  # of the type that each of them declares first
+        self.properties: dict[str, None] = {}  # those that JSON Schemas declare
         self._converters: dict[_Writer, types.Converter] = {}
         if declared and not declared.has_schema_id:
             try:
@@ -66,6 +69,7 @@ class Part:
         # Other binary data may name a schema by chance, so a schema counts once it has decoded something.
         if (frame.key, message) not in self._writers and self._decode(data, headers, as_json=False).has_schema:
             own = types.JSON if schema.TYPE == JSON else type_of(schema, message)
+            self._names[frame.key] = tuple(schema.names()[:1])
             self._writers[frame.key, message] = windowed(own, declared and declared.window)
         return data
 
@@ -78,11 +82,23 @@ class Part:
                 return  # it is a Protobuf schema without a message
 
     def combine(self, choose: types.Choose = types.all_fields) -> None:
-        # A later schema has a higher id. GUIDs have no order, so their first records decide.
-        writers = sorted(self._writers, key=lambda writer: writer[0] if isinstance(writer[0], int) else 0)[::-1]
+        writers = sorted(self._writers, key=self._age)[::-1] if len(self._writers) > 1 else list(self._writers)
         if writers:
             self.type, converters = types.combine([self._writers[writer] for writer in writers], choose)
             self._converters = dict(zip(writers, converters, strict=True))
+
+    def _age(self, writer: _Writer) -> tuple[int, int]:
+        """Orders schemas by their version in the topic's subject, by their id, or else by their first records."""
+        key = writer[0]
+        return (self._source.version(self._subject, key), key) if isinstance(key, int) else (0, 0)
+
+    def identity(self, key: bytes, headers: Headers) -> Hashable:
+        """Returns what makes two keys the same. A new version of a key's schema changes the id in its bytes."""
+        if key >= b"\2" or (plain := self.noted(key, headers)) is None:
+            return key
+        if plain is key and (frame := frame_of(key, headers, is_key=True)) and frame.key in self._names:
+            return self._names[frame.key], frame.payload
+        return plain
 
     def decoded(self, data: bytes, headers: Headers, *, as_json: bool = False) -> Decoded:
         """Raises DataError."""
@@ -108,7 +124,11 @@ class Part:
             return schema
         if key not in self._unknown and len(self._unknown) < _MAX_UNKNOWN_IDS and key != 0:
             try:
-                return self._schemas.setdefault(key, self._source.schema(self._subject, key))
+                schema = self._schemas[key] = self._source.schema(self._subject, key)
             except (LookupError, ValueError) as error:
                 self._unknown[key] = str(error)
+            else:
+                if schema.TYPE == JSON and isinstance(declared := type_of(schema, None), types.Struct):
+                    self.properties |= {field.name: None for field in declared.fields}
+                return schema
         raise LookupError(self._unknown.get(key, "the data seems to have another binary format"))

@@ -92,7 +92,7 @@ _JSON_SCHEMA: Final = {"string": TEXT, "integer": _BIGINT, "number": _DOUBLE, "b
 
 
 def type_of(schema: Schema, message: str | None) -> Type:
-    """Returns the type of a schema's values. That of a JSON Schema only serves a topic without records."""
+    """Returns the type of a schema's values. That of a JSON Schema has only its outermost properties."""
     if schema.TYPE == JSON_SCHEMA:
         return _json_schema(json.loads(schema.text))
     for depth in (*_DEPTHS, 1):

@@ -9,6 +9,7 @@ from pykbroker.workbench.sql.model import LATEST, QueryError
 
 # The others read files, change settings, or hide a query in a string.
 _TABLE_FUNCTIONS: Final = ("generate_series", "json_each", "json_tree", "range", "repeat", "unnest")
+_READING_NODES: Final = ("SELECT_NODE", "SET_OPERATION_NODE", "RECURSIVE_CTE_NODE", "CTE_NODE")  # WITH allows COPY too
 KEYWORDS: Final = frozenset(  # those that cannot be a name without quotes
     """all analyse analyze and anti any array as asc asof asymmetric at authorization binary both by case cast check
     collate collation column columns concurrently constraint create cross default deferrable desc describe distinct do
@@ -35,9 +36,9 @@ class Statement:
 
     def __init__(self, tree: dict[str, Any]) -> None:
         self.tables: dict[TableName, None] = {}
-        self.names: set[str] = set()
         self.has_star = self.uses_all_fields = False
-        self._aliases: set[str] = set()
+        self._aliases: dict[str, set[str]] = {}  # the topics that each may stand for
+        self._references: set[tuple[str, ...]] = set()
         self._values: set[str] = set()  # the last word of each reference, which is a whole row if it is an alias
         if len(tree.get("statements", ())) != 1:
             raise QueryError("the query must be one SELECT")
@@ -53,15 +54,26 @@ class Statement:
                     pending.append((cte["value"], ctes))
                     ctes |= {cte["key"].lower()}
                 self._visit(node, ctes)
+                if "null_order" in node and node["expression"]["type"] == "STAR" and "expr" not in node["expression"]:
+                    continue  # ORDER BY ALL uses only what is selected
                 pending += [(inner, ctes) for name, inner in reversed(node.items()) if name != "cte_map"]
         self.uses_all_fields |= not self._values.isdisjoint(self._aliases)
-        self._folded = {name.lower() for name in self.names}
+        self.names = {name for reference in self._references for name in reference}
+        self._folded = {topic: self._names_for(topic) for topic, _ in self.tables}
 
-    def mentions(self, column: str) -> bool:
-        return column.lower() in self._folded
+    def _names_for(self, topic: str) -> set[str]:
+        """Leaves out a name such as `p.id` if `p` is another topic. Its first word may also be a struct of this one."""
+        names: set[str] = set()
+        for reference in self._references:
+            is_other = topic not in self._aliases.get(reference[0].lower(), {topic})
+            names.update(map(str.lower, reference[:1] if is_other else reference))
+        return names
 
-    def needs(self, column: str) -> bool:
-        return self.has_star or self.uses_all_fields or self.mentions(column)
+    def mentions(self, column: str, topic: str) -> bool:
+        return column.lower() in self._folded[topic]
+
+    def needs(self, column: str, topic: str) -> bool:
+        return self.has_star or self.uses_all_fields or self.mentions(column, topic)
 
     def _visit(self, node: dict[str, Any], ctes: frozenset[str]) -> None:
         kind, path = node.get("type"), node.get("qualified_name", {}).get("path", [])
@@ -71,20 +83,22 @@ class Statement:
                 topic = ".".join(path[is_latest:])
                 raise QueryError(f"a topic's name with a dot needs quotes: {f'{LATEST}.' * is_latest}{quoted(topic)}")
             self.tables[TableName(path[-1], is_latest)] = None
-            self._aliases.add((node.get("alias") or path[-1]).lower())
+            self._aliases.setdefault((node.get("alias") or path[-1]).lower(), set()).add(path[-1])
             self.uses_all_fields |= bool(node.get("column_name_alias"))
         elif kind == "TABLE_FUNCTION" and (name := node["function"]["function_name"]).lower() not in _TABLE_FUNCTIONS:
             allowed = words.listed(_TABLE_FUNCTIONS)
             raise QueryError(f"a query cannot call {words.name(name)}. It reads only topics, and {allowed}")
+        elif isinstance(kind, str) and kind.endswith("_NODE") and kind not in _READING_NODES:
+            raise QueryError("the query must be one SELECT")
         elif kind == "SHOW_REF" and not node.get("query"):
             raise QueryError("the query must be one SELECT. `describe TOPIC` lists the columns of a topic")
         elif kind == "COLUMN_REF":
-            self.names.update(node["column_names"])
+            self._references.add(tuple(node["column_names"]))
             self._values.add(node["column_names"][-1].lower())
-        elif kind == "FUNCTION":
-            self.names.update(path[:-1])  # as in status.lower()
+        elif kind == "FUNCTION" and path[:-1]:
+            self._references.add(tuple(path[:-1]))  # as in status.lower()
         elif kind == "JOIN":
-            self.names.update(node.get("using_columns", ()))
+            self._references.update(zip(node.get("using_columns", ())))
         self.has_star |= kind == "STAR"
         self.uses_all_fields |= (
             kind in ("PIVOT", "POSITIONAL_REFERENCE")
@@ -101,7 +115,7 @@ def quoted(name: str) -> str:
 
 
 def without_quotes(query: str, names: Iterable[str]) -> str | None:
-    """Returns the longest of `names` that needs quotes, and that the query has without them."""
+    """Returns the longest of `names` with a dot or a dash that the query has without quotes."""
     bare = _QUOTED.sub(" ", query)
-    found = (name for name in names if name.strip() and name in bare and quoted(name) != name)
+    found = (name for name in names if name in bare and re.search(r"\w[.-]\w", name))
     return max((name for name in found if re.search(rf"(?<!\w){re.escape(name)}(?!\w)", bare)), key=len, default=None)

@@ -24,7 +24,7 @@ _PLAIN_COLUMNS: Final = {
     "_offset": '"offset"',
     "_timestamp": 'try(make_timestamptz(nullif("timestamp", -1) * 1000))',
 }
-_BINARY_KEYS: Final = "Some keys are binary, and have no known schema or type, so `_key` has their bytes as text."
+_BINARY_KEYS: Final = "Some keys are binary, and have no known schema or key type, so `_key` has their bytes as text."
 
 
 class Table:
@@ -40,8 +40,8 @@ class Table:
         self._source, self._statement, self._is_skipping = source, statement, is_skipping
         may_name_field = any(name.lower() not in RECORD_COLUMNS for name in statement.names)
         self._needs = Needs(
-            statement.needs,
-            values=may_name_field or statement.needs("_value") or is_skipping,
+            partial(statement.needs, topic=topic),
+            values=may_name_field or statement.needs("_value", topic) or is_skipping,
             latest=TableName(topic, True) in statement.tables,
         )
         self.lines = Lines(source, topic, self._needs)
@@ -64,6 +64,7 @@ class Table:
                 names = inference.field_names(file())
             if names is None:
                 raise QueryError(f"{words.name(self.topic)} has JSON that DuckDB cannot read")
+            names = list(dict.fromkeys(names) | lines.value.properties)
             self._structures = inference.structures(file(), list(self._wanted)) if self._choose(names) else []
 
     def view(self, *, is_latest: bool) -> DuckDBPyRelation:
@@ -80,7 +81,7 @@ class Table:
         return rows.project(*(column.alias(name) for name, column in columns.items()))
 
     def summary(self) -> TableSummary:
-        lines, needs = self.lines, self._statement.needs
+        lines, needs = self.lines, self._needs.column
         return TableSummary(
             self.topic,
             lines.records,
@@ -90,6 +91,7 @@ class Table:
             self._source.hidden(self.topic),
             {name: column for name, column in self.columns.items() if name != column and needs(name)},
             lines.value.doubt or lines.key.doubt or (_BINARY_KEYS if lines.has_binary_keys else None),
+            self.first_problem,
         )
 
     @property
@@ -108,12 +110,12 @@ class Table:
                 column = f"{stem}_{(number := number + 1)}"
             taken.add(column.lower())
             self.columns[name] = column
-            if column != name and name in statement.names and name not in RECORD_COLUMNS:
+            if column != name and name in statement.names and self._needs.column(name) and name not in RECORD_COLUMNS:
                 raise QueryError(
                     f"SQL ignores letter case, so the field {words.name(name)} of {words.name(self.topic)} is the "
                     f"column {quoted(column)}"
                 )
-        self._wanted = {name: column for name, column in self.columns.items() if statement.needs(column)}
+        self._wanted = {name: column for name, column in self.columns.items() if self._needs.column(column)}
         if len(self._wanted) > types.MAX_FIELDS:
             raise QueryError(
                 f"{words.name(self.topic)} has {len(names):,} fields, and a query can use {types.MAX_FIELDS:,}. "
@@ -137,25 +139,27 @@ class Table:
 
     def _checked(self, rows: DuckDBPyRelation) -> DuckDBPyRelation:
         """Counts the undecodable records. Fails if the query computes with what they lack, unless it skips them."""
-        statement, is_used = self._statement, {}
-        if self._needs.values:
+        statement, is_used, is_typed = self._statement, {}, self.lines.value.type is not None
+        lacks_value = self._wanted or not self.columns or (is_typed and self._needs.column("_value"))
+        if self._needs.values and (lacks_value or self._is_skipping):
             # A value that is no object lacks nothing, unless others have fields.
             problem = "value_problem->>'$'" if self.columns else f"nullif(value_problem->>'$', '{NOT_AN_OBJECT}')"
             typed = ["_value"] if self._is_bare else self.columns.values()
-            is_used["value", problem] = any(map(statement.mentions, typed))
+            is_used["value", problem] = any(statement.mentions(column, self.topic) for column in typed)
         if self._needs.column("_key"):
-            is_used["key", "key_problem->>'$'"] = statement.mentions("_key")
+            is_used["key", "key_problem->>'$'"] = statement.mentions("_key", self.topic)
+        if not is_used:
+            return rows
         is_whole = " and ".join(f"({problem}) is null" for _, problem in is_used)
         firsts = (f'min(("partition", "offset", {problem})) filter (({problem}) is not null)' for _, problem in is_used)
         ((count, *found),) = rows.filter(f"not ({is_whole})").aggregate(f"count(*), {', '.join(firsts)}").fetchall()
         self._undecodable = max(self._undecodable, count)
         for ((part, _), is_named), first in zip(is_used.items(), found, strict=True):
-            if first and not self._is_skipping:
-                others = f" In all, {count:,} records cannot be decoded." * (count > 1)
+            if first:
                 text = f"the {part} at {self.topic}:{first[0]}:{first[1]} cannot be decoded. {words.ended(first[2])}"
-                self.first_problem = self.first_problem or text + others
-                if is_named or statement.uses_all_fields:
-                    raise UndecodableRecord(text + others)
+                self.first_problem = self.first_problem or text
+                if (is_named or statement.uses_all_fields) and not self._is_skipping:
+                    raise UndecodableRecord(text + f" In all, {count:,} records cannot be decoded." * (count > 1))
         return rows.filter(is_whole) if self._is_skipping else rows
 
     def _fields(self) -> list[Expression]:

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -11,14 +12,17 @@ from collections import Counter
 from contextlib import closing
 from datetime import timedelta
 from functools import partial
+from pathlib import Path
 from random import Random
 
 import duckdb
 import pytest
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 
+import pykbroker
 from pykbroker.cli.main import main
 from pykbroker.testing import KafkaBroker, Record
+from pykbroker.workbench.sql.model import RECORD_COLUMNS
 from pykbroker.workbench.sql.statement import KEYWORDS, quoted
 from tests.support import sql_topics
 from tests.support.seeds import seeds
@@ -128,6 +132,7 @@ def test_tables_have_what_a_stock_consumer_reads(kit, cli, rows, seed):
 
     output = cli("--json", *options, f"select * from {name} order by _partition, _offset")
     found = [json.loads(line) for line in output.out.split("\n")[:-1]]
+    whole_rows = [row.copy() for row in found]
     for row, (message, fields) in zip(found, records.items(), strict=True):
         assert isinstance(row.pop("_value"), str)
         expected = {
@@ -140,6 +145,10 @@ def test_tables_have_what_a_stock_consumer_reads(kit, cli, rows, seed):
         for field, value in (fields or {}).items():
             expected[f"{field}_2" if f"{field}_2" in row else field] = value
         assert without_nulls(row) == without_nulls(expected)
+    columns = [column for column in found[0] if None not in records.values() or column in RECORD_COLUMNS]
+    for column in random.sample(columns, 3):  # DuckDB plans the query of one column differently
+        alone = rows(*options, f"select {quoted(column)} from {name}")
+        assert sorted(map(json.dumps, alone)) == sorted(json.dumps({column: row[column]}) for row in whole_rows)
     undecodable, tombstones = list(records.values()).count(None), len(messages) - len(records)
     assert (f" and {tombstones} tombstone" in output.err) == bool(tombstones)
     assert (f"null fields to {undecodable} record" in output.err) == bool(undecodable)
@@ -164,6 +173,42 @@ def test_tables_have_what_a_stock_consumer_reads(kit, cli, rows, seed):
     assert [row["n"] for row in rows(*options, query)] == sorted(
         own["n"] for own in whole.values() if own["n"] not in paid
     )
+
+
+def test_the_recipes_of_the_manual_run(kit, rows):
+    order = {"key": "o-1", "value": b'{"id":"o-1","items":[{"sku":"a","quantity":2}]}'}
+    write(kit, [order, order], "orders")
+    write(kit, [b'{"orderId":"o-2"}'], "payments")
+    write(kit, [{"value": b"garbage", "headers": {"kafka_dlt-exception-message": 'no, "no"'}}], "orders-dlt")
+    manual = (Path(pykbroker.__file__).parent / "manual" / "sql.md").read_text(encoding="utf-8")
+    results = [list(rows(query)[0].values()) for query in re.findall(r"\| `(select .*)` \|", manual)]
+    assert [result[-1] for result in results[:2] + results[3:]] == ["o-1", 2, 1, 2, 4]
+    assert (results[2][0], results[3][0]) == ("o-1", 'no, "no"')
+
+
+def test_a_field_without_any_value_fits_every_use(kit, rows):
+    topic = write(kit, [])
+    number = kit.register_schema(f"{topic}-value", {"properties": {"note": {"type": "string"}}}, schema_type="JSON")
+    kit.produce(topic, number.to_bytes(5) + b'{"error":null,"items":[]}')
+    assert rows(f"select max(error.code) a, sum(error) b, max(note) c, max(items[1].sku) d from {topic}") == [
+        dict.fromkeys("abcd")
+    ]
+
+
+def test_the_newest_schema_is_that_of_the_subject_and_not_the_highest_id(kit, rows):
+    topic, old = write(kit, []), {"type": "record", "name": "Shared", "fields": []}
+    new = old | {"fields": [{"name": "currency", "type": "string", "default": "EUR"}]}
+    kit.register_schema("shared", new)
+    for schema, value in ((old, b""), (new, b"\2X")):
+        kit.produce(topic, kit.register_schema(f"{topic}-value", schema).to_bytes(5) + value)
+    query = f"select currency from {topic}"
+    assert rows(query) == kit.sql(query) == [{"currency": "EUR"}, {"currency": "X"}]
+
+
+def test_a_field_of_another_topic_does_not_need_the_undecodable_records(kit, cli):
+    good, bad = write(kit, [b'{"id":1}']), write(kit, [b"garbage", b'{"id":2}'])
+    output = cli(f"select o.id, d._value from {good} o, {bad} d order by all")
+    assert ("1\tgarbage" in output.out, "decoded" in output.err) == (True, False)
 
 
 def test_json_gets_the_types_of_all_records_and_not_of_a_sample(kit, rows):
@@ -217,12 +262,27 @@ def test_a_record_with_an_unknown_schema_is_named(kit, cli):
     assert f"{topic}:0:0 cannot be decoded. The schema with the id 99999 is not available" in error
 
 
-def test_latest_fails_if_a_key_is_in_two_partitions_and_its_advice_works(kit, cli, rows):
-    records = [{"key": b"k", "value": b"%d" % n, "partition": n, "timestamp": HOUR - n} for n in range(2)]
+def test_latest_knows_a_key_with_a_new_schema_id_but_not_one_of_another_type(kit, rows):
+    def key(name, doc, number):
+        schema = {"type": "record", "name": name, "doc": doc, "fields": [{"name": "id", "type": "int"}]}
+        return kit.register_schema(name + doc, schema).to_bytes(5) + bytes([2 * number])
+
+    records = [
+        ("K", "1", 1, "old"),
+        ("K", "1", 2, "gone"),
+        ("K", "2", 1, "new"),
+        ("K", "2", 2, None),
+        ("L", "", 1, "own"),
+    ]
+    topic = write(kit, [{"key": key(*parts), "value": value} for *parts, value in records])
+    assert rows(f"select _value from latest.{topic}") == [{"_value": "new"}, {"_value": "own"}]
+
+
+def test_latest_fails_if_a_key_is_in_two_partitions(kit, cli):
+    records = [{"key": b"k", "value": b"%d" % n, "partition": n} for n in range(2)]
     topic = write(kit, records, partitions=2)
     error = cli(f"select * from latest.{topic}", code=1).err
     assert "is in the partitions 0 and 1" in error
-    assert rows(f"select _value from {topic} {error.split('`')[1]}") == [{"_value": "0"}]
 
 
 def test_a_compacted_topic_has_its_remaining_records():
@@ -253,6 +313,7 @@ def test_the_bounds_are_those_of_consume(kit, rows):
         ("select amout from hints", "did you mean amount?"),
         ("select h.amout from hints h", "did you mean amount?"),
         ("select unit-price from hints", 'needs quotes: "unit-price"'),
+        ("select event.type from hints", 'needs quotes: "event.type"'),
         ("select order-id from hints", 'needs quotes: "order-id"'),
         ("select * from shop.hints", 'needs quotes: "shop.hints"'),
         ("select * from latest.shop.hints", 'needs quotes: latest."shop.hints"'),
@@ -264,7 +325,7 @@ def test_the_bounds_are_those_of_consume(kit, rows):
 def test_a_misspelt_name_gets_advice(kit, cli, query, advice):
     if "hints" not in kit.topics():
         for name in ("HINTS", "shop.hints", "hints-dlt", "hints"):
-            write(kit, [b'{"amount":1,"unit-price":2,"order-id":3,"Amount":4}'], name)
+            write(kit, [b'{"amount":1,"unit-price":2,"order-id":3,"Amount":4,"event.type":5}'], name)
     assert advice in cli(query, code=1).err
 
 
@@ -276,6 +337,7 @@ def test_a_misspelt_name_gets_advice(kit, cli, query, advice):
         "select * from read_text('secret.csv')",
         "select * from 'secret.csv'",
         "select * from query('select * from read_text(''secret.csv'')')",
+        "with x as (copy (select 1) to (current_setting('allowed_directories')[1] || 'w.csv')) select * from x",
         "install httpfs",
         "set enable_external_access = true",
         "show tables",

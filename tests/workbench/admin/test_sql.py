@@ -106,7 +106,9 @@ def test_hidden_and_skipped_records_are_reported():
             kafka.sql("select id from orders")
         assert kafka.sql("select id from orders", skip_undecodable=True) == [{"id": 1}]
         skipped, open_transaction = kafka.notices()
-        assert skipped == "sql(): Left out 1 record of orders that could not be decoded."
+        assert skipped.startswith(
+            "sql(): Left out 1 record of orders that could not be decoded. For example, the value"
+        )
         assert open_transaction == "sql(): An open transaction hides the last 2 offsets of orders."
 
 

@@ -119,7 +119,7 @@ def _list_tables(topics: _Topics, folder: Path, options: Namespace) -> None:
     rows, failures = [("TABLE", "COLUMN", "TYPE")], []
     for name in names:
         try:
-            columns = columns_of(topics, [name], folder=folder)[name]
+            columns = columns_of(topics, name, folder=folder)
         except MissingEngine:
             raise
         except (QueryError, Failure, ClientError) as error:  # ACLs may deny reading one topic
@@ -194,6 +194,16 @@ class _Topics:
             return self._opened().schema(key, subject)
         except NoRegistry as error:  # the data may only look as if it had a schema id
             raise LookupError(str(error)) from None
+
+    def version(self, subject: str, number: int) -> int:
+        from pykbroker.workbench.registry.errors import RegistryError
+        from pykbroker.workbench.registry.rest import path_of
+
+        try:
+            uses = self._opened().get(path_of("schemas", "ids", number, "versions"), deleted=True)
+        except RegistryError:  # not every registry has this route, and its ACLs may deny it
+            return 0
+        return max((int(use["version"]) for use in uses if use["subject"] == subject), default=0)
 
     def latest_schema(self, subject: str) -> Schema | None:
         from pykbroker.cli.schemas.location import NoRegistry

@@ -114,6 +114,9 @@ class _Parent:
         schema: Schema = self._call("schema_texts", subject, key).cache().schema(key)
         return schema
 
+    def version(self, subject: str, number: int) -> int:
+        return int(self._call("version", subject, number))
+
     def latest_schema(self, subject: str) -> "Schema | None":
         texts = self._call("latest_texts", subject)
         return None if texts is None else texts.cache().schema(texts.schemas[0][0])
@@ -123,7 +126,7 @@ def _run(parent: _Parent, folder: Path) -> object:
     from pykbroker.workbench.sql import engine, values
 
     if isinstance(query := parent.receive(), str):
-        return engine.columns_of(parent, [query], folder=folder)[query]
+        return engine.columns_of(parent, query, folder=folder)
     options = {"skip_undecodable": query.skip_undecodable, "max_memory": query.max_memory}
     with engine.run_query(parent, query.text, query.parameters, folder=folder, **options) as result:
         first = islice(result.rows, query.max_rows)

@@ -87,6 +87,11 @@ class Topics:
     async def schema_texts(self, subject: str, key: SchemaKey) -> SchemaTexts:
         return await schema_texts(self.cluster, subject.rpartition("-")[0], [key]) or SchemaTexts()
 
+    async def version(self, subject: str, number: int) -> int:
+        registry = await registry_with(self.cluster, subject)
+        versions = await registry.read(lambda state: state.versions(subject, deleted=True))
+        return max((each.version for each in versions if each.id == number), default=0)
+
     async def latest_texts(self, subject: str) -> SchemaTexts | None:
         """Returns the subject's latest version, followed by its references."""
         if not await has_registry(self.cluster):

@@ -19,10 +19,9 @@ Brokers:
   sdk                        copy the Java, Go or Node package into a project
 Topics and records (Kafka's scripts also run, as in pykbroker kafka-topics.sh):
   topics, groups, schemas    show, change and delete them
-  produce, consume           write records from lines, JSON or CSV; print them
-  sql                        query topics: filter, count and join their records
-  save, load                 write a topic to a file; restore it
-  clone                      write a project with a cluster's topics and schemas
+  produce                    write records from lines, JSON or CSV
+  consume, sql               print records; filter, count and join them with SQL
+  save, load, clone          topic to file, and back; cluster to project
 Debugging:
   open, trace                open the web page; follow an id through all topics
   why, watch, wire           diagnose problems now, or live; show Kafka's frames

@@ -19,7 +19,7 @@ Brokers:
   sdk                        copy the Java, Go or Node package into a project
 Topics and records (Kafka's scripts also run, as in pykbroker kafka-topics.sh):
   topics, groups, schemas    show, change and delete them
-  produce                    write records from lines, JSON or CSV
+  produce, generate          write records from lines, JSON or CSV; at random
   consume, sql               print records; filter, count and join them with SQL
   save, load, clone          topic to file, and back; cluster to project
 Debugging:
@@ -50,6 +50,7 @@ COMMANDS = {
     "topics": "cli.client.arguments.admin:topics",
     "produce": "cli.client.arguments.records:produce",
     "consume": "cli.client.arguments.records:consume",
+    "generate": "cli.client.arguments.generate:generate",
     "sql": "cli.client.arguments.records:sql",
     "groups": "cli.client.arguments.admin:groups",
     "schemas": "cli.client.arguments.transfer:schemas",

@@ -57,6 +57,15 @@ def replacement(package: str = PACKAGE, version: str = pykbroker.__version__) ->
     return f"it runs pykbroker {version}, whose files in {package} {change}"
 
 
+def install_command(package: str) -> str:
+    """Returns the command that installs a package for this Python. An environment of uv or pipx has no pip."""
+    import shlex
+    from importlib.util import find_spec
+
+    python = shlex.quote(sys.executable)
+    return f"{python} -m pip install {package}" if find_spec("pip") else f"uv pip install --python {python} {package}"
+
+
 class _ImportGuard:
     """Finds no module itself. A broker imports most modules at their first use, which can be weeks after its start."""
 

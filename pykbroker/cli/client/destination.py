@@ -1,4 +1,4 @@
-"""The topic that `produce` and `load` write to, in any Kafka. The methods raise Failure or ClientError."""
+"""The topic that `produce`, `generate` and `load` write to, in any Kafka. The methods raise Failure or ClientError."""
 
 import time
 from abc import ABC, abstractmethod
@@ -199,8 +199,8 @@ class RemoteTopic(ABC):
         flags = [word for name, size in sizes.items() for word in ("-c", f"{name}={size}")]
         return f". First run {command('topics create' if self.is_new else 'topics alter', [self.name], flags)}"
 
-    def fill(self, content: Content, path: str) -> Writer:
-        """Writes the content of the file `path` by the procedure, and returns the closed writer."""
+    def fill(self, content: Content, path: str | None) -> Writer:
+        """Writes the content, which may be that of the file `path`, by the procedure, and returns the closed writer."""
         with source.naming(path), before_writing(lambda: self.writer is None):
             try:
                 write_file(self, content, warn)

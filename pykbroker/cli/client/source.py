@@ -46,12 +46,12 @@ def name_of(path: str) -> str:
 
 
 @contextmanager
-def naming(path: str) -> Iterator[None]:
-    """Turns a ValueError in the block into a Failure that names the file."""
+def naming(path: str | None) -> Iterator[None]:
+    """Turns a ValueError in the block into a Failure that names the file, if there is one."""
     try:
         yield
     except ValueError as error:
-        raise Failure(f"{name_of(path)}: {error}") from None
+        raise Failure(str(error) if path is None else f"{name_of(path)}: {error}") from None
 
 
 class Input:

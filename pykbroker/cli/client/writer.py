@@ -179,8 +179,8 @@ class Writer:
             return len(ids) > 1 and ZERO_UUID not in ids
         return False
 
-    def report(self, options: Namespace) -> None:
-        """Prints the result. Raises Failure if the topic has lost records that were acknowledged."""
+    def report(self, options: Namespace, facts: dict[str, int] | None = None) -> None:
+        """Prints the result, with `facts`. Raises Failure if the topic has lost records that were acknowledged."""
         if self._has_lost_records or (self._producer.written and self._was_replaced()):
             raise Failure(
                 f"{self.topic.name} lacks the first records, because it was deleted or its broker lost its data "
@@ -190,7 +190,9 @@ class Writer:
             warn("some records may be written twice, because a request was retried and the broker has no producer ids")
         name, seconds = self.topic.name, time.monotonic() - self._began
         text = f"{words.count(self._producer.written, 'record')} to {name} in {seconds:.1f} s"
-        result(options, text, topic=name, records=self._producer.written, seconds=round(seconds, 3))
+        facts = facts or {}
+        text += "".join(f", with the {fact} {number}" for fact, number in facts.items())
+        result(options, text, topic=name, records=self._producer.written, seconds=round(seconds, 3), **facts)
 
     @property
     def written(self) -> int:

@@ -27,7 +27,7 @@ from pykbroker.workbench.serde.cells.table import TableReader, column_advice, li
 from pykbroker.workbench.serde.csv_layout.doubts import no_header_advice
 from pykbroker.workbench.serde.csv_layout.summary import OnTable
 from pykbroker.workbench.serde.data_types import DataType
-from pykbroker.workbench.serde.framing import framed
+from pykbroker.workbench.serde.framing import FRAME_BYTES, framed
 from pykbroker.workbench.serde.json_file import Row, bytes_of, is_json, json_value, up_to_text
 from pykbroker.workbench.serde.options import FrontEnd, ReadOptions
 from pykbroker.workbench.serde.record import NewRecord
@@ -67,6 +67,12 @@ class Encoder(NamedTuple):
         if self.codec:
             return self.codec.encode(value)
         return framed(self.id, self.schema.encode(value, message=self.message))
+
+    def decode(self, data: bytes) -> Any:
+        """Returns the JSON form of what encode() has returned."""
+        if self.codec:
+            return self.codec.decode(data, as_json=True, is_typed=False).value
+        return self.schema.decode(data[FRAME_BYTES:], as_json=True)
 
     def fits(self, value: Any) -> bool:
         try:

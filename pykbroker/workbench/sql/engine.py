@@ -8,6 +8,7 @@ from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
+from pykbroker.system.installation import install_command
 from pykbroker.text import words
 from pykbroker.text.near_names import closest
 from pykbroker.workbench.schemas.floats import shorten_float
@@ -96,7 +97,8 @@ def _connected(folder: Path, max_memory: int | None) -> Iterator[DuckDBPyConnect
     try:
         import duckdb
     except ModuleNotFoundError:
-        raise MissingEngine(_install_advice()) from None
+        line = install_command("duckdb")
+        raise MissingEngine(f"SQL needs DuckDB, which is pykbroker's extra `sql`. Install it with: {line}") from None
     memory = {"memory_limit": f"{max_memory}B"} if max_memory else {}
     with duckdb.connect(config=_SETTINGS | memory | {"temp_directory": str(folder / "spilled")}) as connection:
         connection.execute("set allowed_directories = ?", [[str(folder)]])
@@ -106,16 +108,6 @@ def _connected(folder: Path, max_memory: int | None) -> Iterator[DuckDBPyConnect
         )
         with _reported():
             yield connection
-
-
-def _install_advice() -> str:
-    import shlex
-    import sys
-    from importlib.util import find_spec
-
-    python = shlex.quote(sys.executable)
-    line = f"{python} -m pip install duckdb" if find_spec("pip") else f"uv pip install --python {python} duckdb"
-    return f"SQL needs DuckDB, which is pykbroker's extra `sql`. Install it with: {line}"
 
 
 @contextmanager

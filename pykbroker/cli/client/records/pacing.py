@@ -1,4 +1,4 @@
-"""--repeat and --rate of produce."""
+"""--repeat and --rate of produce, and --rate of generate."""
 
 import time
 from collections.abc import Callable, Iterable, Iterator
@@ -24,12 +24,12 @@ def repeated(records: Iterable[NewRecord], times: int) -> Iterator[NewRecord]:
             yield from kept
 
 
-def paced(
-    records: Iterable[NewRecord],
+def paced[T](
+    records: Iterable[T],
     rate: float,
     now: Callable[[], float] = time.monotonic,
     sleep: Callable[[float], None] = time.sleep,
-) -> Iterator[NewRecord]:
+) -> Iterator[T]:
     """Yields `rate` records a second, and the first one immediately."""
     due = None
     for record in records:

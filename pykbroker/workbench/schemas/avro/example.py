@@ -55,7 +55,7 @@ class _Maker:
             item = self.value(node.item, (*outer, node)) if is_full else _ENDLESS
             items = [] if item is _ENDLESS else [item]
             return items if node.kind == "array" else dict(zip(["key"], items, strict=False))
-        return _scalar(node)
+        return scalar_example(node)
 
     def _union(self, union: Union, outer: tuple[Node, ...], *, is_full: bool) -> Any:
         def rank(branch: Node) -> tuple[bool, bool]:
@@ -79,7 +79,7 @@ class _Maker:
         return members
 
 
-def _scalar(node: Node) -> Any:
+def scalar_example(node: Node) -> Any:
     logical, kind = node.logical, family(node) or node.kind
     if isinstance(node, Enum):
         return node.symbols[0] if node.symbols else _ENDLESS

@@ -42,7 +42,7 @@ class TypedDecoder(Decoder):
         show = JsonDecoder.converter(node) or (lambda raw: raw)
         if node.kind == "string":
             return lambda raw: raw if isinstance(raw, str) else Binary(JsonDecoder.invalid_string(raw), raw)
-        if time := _time_of(node):
+        if time := time_of(node):
             kind, unit = time
             return lambda raw: Time(show(raw), kind, raw * unit, unit)
         if node.kind == "float":
@@ -54,7 +54,7 @@ class TypedDecoder(Decoder):
         return Branch((branch.full_name, branch.name) if isinstance(branch, Named) else (branch.kind,), value)
 
 
-def _time_of(node: Node) -> tuple[TimeKind, int] | None:
+def time_of(node: Node) -> tuple[TimeKind, int] | None:
     """Returns the meaning of a date or a time and its nanoseconds per unit, or None for another type."""
     if node.logical is None:
         return _CONNECT_TIMES.get(str(node.properties.get("connect.name"))) if node.kind in INTEGER_RANGES else None

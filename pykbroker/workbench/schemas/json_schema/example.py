@@ -19,7 +19,7 @@ from pykbroker.workbench.schemas.json_schema.work import Budget, TooComplex
 
 _MAX_DEPTH: Final = 40  # keeps the nested generators within Python's stack
 _MAX_EXPONENT: Final = 100
-_FORMATS: Final = {
+FORMATS: Final = {
     **{name: text for name, (_, text) in CHECKED_FORMATS.items()},
     "duration": "PT1H",
     **dict.fromkeys(("email", "idn-email"), "name@example.com"),
@@ -43,14 +43,14 @@ _Path = tuple[frozenset[Node], ...]  # the subschemas of each enclosing value
 def example(schema: JsonSchema, _: str | None) -> Any:
     """Returns a value that the schema accepts. Raises NoExample."""
     try:
-        for value in _Maker().values([schema.root], ()):
+        for value in Maker().values([schema.root], ()):
             return value
     except TooComplex:
         raise NoExample from None
     raise NoExample
 
 
-class _Maker:
+class Maker:
     def __init__(self) -> None:
         self._parts = 0
         self._budget = Budget(MIN_VALIDATION_STEPS)
@@ -60,7 +60,7 @@ class _Maker:
         """Yields values that fit all of `nodes`, the most instructive first."""
         if frozenset(nodes) in outer or len(outer) > _MAX_DEPTH:
             return
-        for merged in self._combinations(nodes):
+        for merged in self.combinations(nodes):
             for value in self._proposals(merged, (*outer, frozenset(nodes))):
                 self._count(1)
                 if all(self._validator.accepts(node, value) for node in nodes):
@@ -71,7 +71,7 @@ class _Maker:
         if self._parts > MAX_PARTS:
             raise NoExample
 
-    def _combinations(self, nodes: list[Node]) -> Iterator[list[Node]]:
+    def combinations(self, nodes: list[Node]) -> Iterator[list[Node]]:
         """Yields the subschemas that apply to the value, for each way to choose among alternatives."""
         stack: list[tuple[list[Node], list[Node], list[list[list[Node]]]]] = [([], list(nodes), [])]
         while stack:
@@ -98,7 +98,7 @@ class _Maker:
         for node in nodes:
             if isinstance(node.source, dict) and isinstance(examples := node.source.get("examples"), list):
                 yield from _usable(examples)
-        for kind in _types(nodes):
+        for kind in types_of(nodes):
             if kind == "object":
                 yield from self._objects(nodes, facts, outer)
             elif kind == "array":
@@ -169,8 +169,8 @@ class _Maker:
     def _strings(self, facts: dict[str, Any]) -> Iterator[str]:
         shortest = int(facts.get("minLength", 0))
         self._count(max(0, shortest) // 10)
-        if facts.get("format") in _FORMATS:
-            yield _FORMATS[facts["format"]]
+        if facts.get("format") in FORMATS:
+            yield FORMATS[facts["format"]]
         yield TEXT.ljust(shortest, "x")[: int(facts.get("maxLength", shortest + len(TEXT)))]
         if "pattern" in facts:
             yield from self._matches(facts["pattern"], shortest)
@@ -212,7 +212,7 @@ def _choices(node: Node) -> list[list[list[Node]]]:
     return choices
 
 
-def _types(nodes: list[Node]) -> list[str]:
+def types_of(nodes: list[Node]) -> list[str]:
     """Returns the types to try, the likeliest first."""
     if declared := {kind for node in nodes for kind in node.types()}:
         return [kind for kind in _TYPE_ORDER if kind in declared]

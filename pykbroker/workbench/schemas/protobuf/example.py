@@ -10,7 +10,7 @@ from pykbroker.workbench.schemas.protobuf.special_types import Forms
 from pykbroker.workbench.schemas.protobuf.tree import Enum, Field, Message, Oneof
 
 _SCALARS: Final[dict[str, Any]] = {"string": TEXT, "bytes": TEXT.encode(), "bool": True, "float": 1.5, "double": 1.5}
-_SPECIAL_FORMS: Final[dict[str, Any]] = {
+SPECIAL_FORMS: Final[dict[str, Any]] = {
     "Timestamp": "2026-01-31T12:00:00Z",
     "Duration": "1.5s",
     "Decimal": "1.50",
@@ -33,8 +33,8 @@ class _Maker:
         self._forms = Forms()
 
     def message(self, message: Message, outer: tuple[Message, ...]) -> Any:
-        if (form := self._forms[message]) in _SPECIAL_FORMS:
-            return _SPECIAL_FORMS[form]
+        if (form := self._forms[message]) in SPECIAL_FORMS:
+            return SPECIAL_FORMS[form]
         self._parts += 1 + len(message.fields)
         if self._parts > MAX_PARTS or len(outer) >= MAX_VALUE_DEPTH:
             raise NoExample

@@ -1,0 +1,120 @@
+"""Draws the values of an Avro schema."""
+
+from collections.abc import Mapping
+from decimal import Decimal
+from functools import partial
+from typing import Any
+from uuid import UUID
+
+from pykbroker.workbench.generating.draws import (
+    DAY_MS,
+    MAX_DEPTH,
+    MAX_PARTS,
+    Draw,
+    Draws,
+    Ruled,
+    constant,
+    converted,
+    objects,
+)
+from pykbroker.workbench.schemas.avro.example import scalar_example
+from pykbroker.workbench.schemas.avro.logical import family
+from pykbroker.workbench.schemas.avro.model import Collection, Enum, Fixed, Node, RecordSchema, Union
+from pykbroker.workbench.schemas.avro.schema import AvroSchema
+from pykbroker.workbench.schemas.avro.typed_decoder import time_of
+from pykbroker.workbench.schemas.base import MAX_VALUE_DEPTH
+from pykbroker.workbench.schemas.example import MAX_PARTS as PARTS_LIMIT
+from pykbroker.workbench.schemas.typed import TimeKind
+
+_MILLISECOND = 1_000_000  # in nanoseconds
+
+
+def draw_of(schema: AvroSchema, _: str | None, ruled: Ruled, draws: Draws) -> Draw | None:
+    """Returns None if no value has all the fields that have rules."""
+    return _Walk(draws).draw(schema.root, "", ruled, ())
+
+
+class _Walk:
+    """`outer` has the types around a part. A part that would contain itself has no draw."""
+
+    def __init__(self, draws: Draws) -> None:
+        self._draws, self._parts = draws, 0
+
+    def draw(self, node: Node, name: str, ruled: Ruled, outer: tuple[Node, ...]) -> Draw | None:
+        if callable(ruled):
+            return ruled
+        self._parts += 1
+        is_wanted = ruled is not None or (len(outer) < MAX_DEPTH and self._parts < MAX_PARTS)
+        if isinstance(node, Union):
+            return self._union(node, name, ruled, outer, is_wanted=is_wanted)
+        if isinstance(node, RecordSchema):
+            if not ruled and (node in outer or len(outer) >= MAX_VALUE_DEPTH or self._parts > PARTS_LIMIT):
+                return None
+            if not node.fields.keys() >= (ruled or {}).keys():
+                return None
+            return self._object({name: field.type for name, field in node.fields.items()}, ruled or {}, (*outer, node))
+        if isinstance(node, Collection):
+            if ruled and node.kind == "map":
+                return self._object(dict.fromkeys(ruled, node.item), ruled, (*outer, node))
+            if not is_wanted or not (item := self.draw(node.item, name, ruled, (*outer, node))):
+                return None if ruled else constant([] if node.kind == "array" else {})
+            if node.kind == "array":
+                return self._draws.lists(item, len(outer))
+            return self._draws.maps(self._draws.texts("key"), item, len(outer))
+        return None if ruled else self._scalar(node, name)
+
+    def _object(self, fields: dict[str, Node], ruled: Mapping[str, Ruled], outer: tuple[Node, ...]) -> Draw | None:
+        members = {}
+        for name, node in fields.items():
+            if (draw := self.draw(node, name, ruled.get(name), outer)) is None:
+                return None
+            members[name] = draw
+        return objects(members)
+
+    def _union(self, union: Union, name: str, ruled: Ruled, outer: tuple[Node, ...], *, is_wanted: bool) -> Draw | None:
+        branches = [branch for branch in union.branches if branch.kind != "null"]
+        may_be_null = len(branches) < len(union.branches) and not ruled
+        options = []
+        for branch in branches if is_wanted or not may_be_null else ():
+            if draw := self.draw(branch, name, ruled, outer):
+                options.append(converted(draw, partial(_labelled, branch.label)) if branches[1:] else draw)
+                if not is_wanted:
+                    break
+        if not options:
+            return constant(None) if may_be_null else None
+        draw = self._draws.one_of(options)
+        return self._draws.sometimes_null(draw) if may_be_null and ruled is None and outer else draw
+
+    def _scalar(self, node: Node, name: str) -> Draw | None:
+        draws, kind = self._draws, family(node) or node.kind
+        if isinstance(node, Enum):
+            return draws.choice(node.symbols) if node.symbols else None
+        if time := time_of(node):
+            meaning, unit = time
+            if meaning is TimeKind.CLOCK:
+                return converted(draws.integers(0, DAY_MS - 1), lambda ms: ms * _MILLISECOND // unit)
+            return draws.days() if meaning is TimeKind.DATE else draws.moments(lambda ms: ms * _MILLISECOND // unit)
+        if node.logical and kind == "decimal":
+            _, precision, scale = node.logical
+            decimals = min(scale, 2)
+            digits = min(precision - scale, 2) + decimals
+            return converted(draws.integers(0, 10**digits - 1), lambda units: Decimal(units).scaleb(-decimals))
+        if kind == "uuid":
+            return converted(draws.uuids(), UUID) if isinstance(node, Fixed) else draws.uuids()
+        if node.logical or kind == "null":
+            return constant(scalar_example(node))
+        if isinstance(node, Fixed):
+            return converted(draws.integers(), lambda number: str(number).zfill(node.size).encode()[: node.size])
+        if kind in ("string", "bytes"):
+            return draws.texts(name) if kind == "string" else converted(draws.texts(name), str.encode)
+        return (
+            draws.choice([True, False])
+            if kind == "boolean"
+            else draws.integers()
+            if kind in ("int", "long")
+            else draws.reals()
+        )
+
+
+def _labelled(label: str, value: Any) -> tuple[str, Any]:
+    return label, value

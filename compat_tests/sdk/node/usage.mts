@@ -15,6 +15,7 @@ const started = await startKafka({ topics: await kafka.topics(), partitions: fau
 useKafka({ users: { ann: "tea" }, snapshot: "bug.zip" });
 const traced: TracedRecord[] = await kafka.trace(4n, { names: ["key"], topics: "orders*", start: "5m", exact: true });
 console.log(traced.map(({ foundIn, groups }) => [foundIn.join(), groups.filter((commit) => commit.isPast)]));
+(await kafka.generate("orders", { id: "o-{n}" }, 5, { key: "id", over: "2h" })) satisfies number;
 const [{ total }] = await kafka.sql<{ total: number }>("select ? as total", [1n], { skipUndecodable: true });
 console.log(total.toFixed());
 console.log(started.bootstrapServers.split(","), new URL(started.schemaRegistryUrl));

@@ -33,6 +33,14 @@ func TestMisspelledTopic(t *testing.T) {
 	assertEqual(t, len(pykbroker.Start(t, pykbroker.Topics("orders")).Records(t, "ordres")), 0)
 }
 
+func TestGenerate(t *testing.T) {
+	kafka := pykbroker.Start(t)
+	assertEqual(t, kafka.Generate(t, "orders", map[string]string{"id": "o-{n}"}, 2, args{"key": "id", "over": "2h"}), 2)
+	assertEqual(t, string(kafka.Records(t, "orders")[1].Key), "o-2")
+	kafka.Call(t, "register_schema", args{"subject": "numbers", "schema": `"long"`}, nil)
+	assertEqual(t, kafka.Generate(t, "numbers", nil, 3, args{"schema": "numbers"}), 3)
+}
+
 func TestSQL(t *testing.T) {
 	kafka := pykbroker.Start(t)
 	kafka.Produce(t, "orders", args{"id": 1<<53 + 1}, args{"timestamp": 2000})

@@ -106,6 +106,21 @@ export interface TracedRecord {
   isWhole: boolean;
 }
 
+export interface GenerateOptions {
+  /** The field that holds the record key. */
+  key?: string;
+  /** The default derives from the topic's name and its first `{n}`, so each run of a test gets the same records. */
+  seed?: number;
+  /** Spreads the timestamps and `{now}` over a past duration, such as "2h". */
+  over?: string;
+  /** The subject whose latest version encodes the values (default: the project's schema for the topic). */
+  schema?: string;
+  keySchema?: string;
+  /** Selects one of several Protobuf messages. */
+  message?: string;
+  keyMessage?: string;
+}
+
 export interface SqlOptions {
   /** Leaves out the records that cannot be decoded, with a notice, instead of failing (default: false). */
   skipUndecodable?: boolean;
@@ -136,6 +151,16 @@ export interface Kit {
   waitForRecords(topic: string, count?: number, options?: WaitOptions): Promise<KafkaRecord[]>;
   /** Waits until the group has committed all records, in `topic` or in all of its topics. */
   waitUntilConsumed(group: string, topic?: string, options?: WaitOptions): Promise<void>;
+  /**
+   * Writes `count` random records (default: 10), as `pykbroker generate` does, and returns their number.
+   * `rules` has a rule for each field. With a schema, no rule is needed.
+   */
+  generate(
+    topic: string,
+    rules?: Readonly<Record<string, string>>,
+    count?: number,
+    options?: GenerateOptions,
+  ): Promise<number>;
   /** Returns the records of all topics that have the id as a word in their key, headers or value, oldest first. */
   trace(id: string | number | bigint, options?: TraceOptions): Promise<TracedRecord[]>;
   /**

@@ -32,6 +32,12 @@ class KitTest {
     }
 
     @Test
+    void generatesRecords(Kit kafka) {
+        assertEquals(2, kafka.generate("made", Map.of("id", "o-{n}", "b", "1", "a", "x"), 2, Map.of("key", "id")));
+        assertEquals("{\"a\":\"x\",\"b\":1,\"id\":\"o-2\"}", kafka.records("made").get(1).value());
+    }
+
+    @Test
     void runsSql(Kit kafka) {
         long id = (1L << 53) + 1;
         kafka.produce("orders", null, Map.of("id", id), Map.of("timestamp", 2000));

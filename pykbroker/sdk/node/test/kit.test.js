@@ -18,6 +18,12 @@ describe("a kit", () => {
     assert.equal((await kafka.produce("orders", "a", { partition: 1 })).partition, 1);
   });
 
+  test("generates records", async () => {
+    assert.equal(await kafka.generate("orders", { orderId: "o-{n}" }), 10);
+    assert.equal(await kafka.generate("orders", { orderId: "o-{n}" }, 1, { key: "orderId" }), 1);
+    assert.ok((await kafka.records("orders")).some(({ key }) => key === "o-11"));
+  });
+
   test("runs SQL with exact values", async () => {
     const id = 2n ** 53n + 1n;
     await kafka.produce("orders", { id }, { timestamp: 2000 });

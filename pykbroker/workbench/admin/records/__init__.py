@@ -11,6 +11,7 @@ trace     follows one id through all topics
 read      whole topics in order of arrival: records and the waits for records
 sending   encodes batches and sends them to the leaders
 write     produce and fill
+generating  generate, which writes random records
 emptying  deletes all records of one topic
 transfer  save, load, copy and clear; saved_schemas moves the schemas of saved records
 destination  the topic that the procedure of pykbroker.workbench.loading writes a file to; loading reads its limits

@@ -35,22 +35,30 @@ class RoundRobin:
 
 
 async def send_all(
-    cluster: Cluster, target: Target, records: list[NewRecord], batches: list[Batch], progress: Callable[[int], object]
+    cluster: Cluster,
+    target: Target,
+    records: list[NewRecord],
+    batches: list[Batch],
+    progress: Callable[[int], object],
+    earlier: int = 0,
 ) -> int:
-    """Sends the batches of the records, and reports the number written so far. Raises KafkaError or LookupError."""
+    """Sends the batches of the records, and reports the number written so far. Raises KafkaError or LookupError.
+
+    All numbers include the `earlier` records, which the caller has sent already.
+    """
     turn = Turn(trio.current_time)
     sent: list[tuple[Batch, int]] = []  # the batches of this round, with their offsets
-    written = end = 0
+    written = end = earlier
     for batch in batches:
         progress(written)
         try:
             sent.append((batch, (await send(cluster, target, batch)).offset))
         except RecordRejected as error:
             line = records[error.index].line
-            place = f"record {error.index + 1}" if line is None else f"line {line}"
+            place = f"record {earlier + error.index + 1}" if line is None else f"line {line}"
             problem = f"{place}: {error.message or 'the record is invalid'}"
             raise KafkaError(error.code, f"{problem}; {words.count(written, 'record')} written") from None
-        written, end = written + len(batch.indexes), max(end, batch.indexes[-1] + 1)
+        written, end = written + len(batch.indexes), max(end, earlier + batch.indexes[-1] + 1)
         if isinstance(cluster, LocalCluster):
             if written < end:
                 continue  # a reader should see whole rounds

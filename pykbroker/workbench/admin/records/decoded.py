@@ -6,6 +6,8 @@ from contextlib import suppress
 from itertools import takewhile
 from typing import TYPE_CHECKING, NamedTuple
 
+import trio
+
 from pykbroker.broker.pending import in_thread
 from pykbroker.workbench.admin.cluster import Cluster
 from pykbroker.workbench.admin.records.clues import clue_of
@@ -13,10 +15,11 @@ from pykbroker.workbench.admin.records.found import UNCUT, Content, FoundRecord,
 from pykbroker.workbench.admin.records.scanner import RecordFilter
 from pykbroker.workbench.admin.records.search import MAX_STEP_WORK, Search, Step, step
 from pykbroker.workbench.admin.records.types import topic_types
-from pykbroker.workbench.admin.schemas import find_version, has_registry, registry_of, type_texts
+from pykbroker.workbench.admin.schemas import find_version, has_registry, registry_of, registry_with, type_texts
 from pykbroker.workbench.schemas.base import JSON, Schema, SchemaError
 from pykbroker.workbench.serde.data_types import NO_TYPES, DataType, TopicTypes, parse_type
 from pykbroker.workbench.serde.decoding import Decoded, decode
+from pykbroker.workbench.serde.encoders import Encoders, type_encoders
 from pykbroker.workbench.serde.filtering.field_filter import FIRST_RECORDS, FieldFilter
 from pykbroker.workbench.serde.filtering.notice import Notice
 from pykbroker.workbench.serde.filtering.prefilter import Prefix
@@ -38,6 +41,7 @@ from pykbroker.workbench.serde.shown import TypedKey, from_hex
 
 if TYPE_CHECKING:
     from pykbroker.workbench.registry.state import Registered, State
+    from pykbroker.workbench.serde.schema_records import Encoder
 
 MAX_DECODED_BYTES = 1_000_000  # bytes of JSON text for one key or value
 MAX_DECODING_SECONDS = 1.0  # CPU seconds for the records of one response
@@ -117,6 +121,30 @@ async def registered_schemas(cluster: Cluster, topic: str, keys: Collection[Sche
         except ValueError as error:
             known.problems = dict.fromkeys(keys, str(error))
     return known
+
+
+class OwnSchemas(NamedTuple):
+    """The SchemaSource inside the brokers. Use it in a thread."""
+
+    cluster: Cluster
+    topic: str
+
+    def registered(self, schema: str | int) -> "Encoder":
+        from pykbroker.workbench.serde.schema_records import Encoder
+
+        found = trio.from_thread.run(self._find, schema)
+        return Encoder(found.subject, found.id, found.schema)
+
+    async def _find(self, schema: str | int) -> "Registered":
+        if isinstance(schema, str):
+            return await (await registry_with(self.cluster, schema)).by_subject(schema)
+        known = await registered_schemas(self.cluster, self.topic, [schema])
+        if schema not in known.registered:
+            raise ValueError(known.problems.get(schema, f"Schema {schema} not found"))
+        return known.registered[schema]
+
+    def typed(self, *, values: bool, keys: bool) -> Encoders:
+        return type_encoders(trio.from_thread.run(topic_types, self.cluster, self.topic), values=values, keys=keys)
 
 
 async def with_decoded(cluster: Cluster, topic: str, records: list[FoundRecord], given: Given) -> list[FoundRecord]:

@@ -7,21 +7,18 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple
-
-import trio
+from typing import NamedTuple
 
 from pykbroker.broker.pending import in_thread
 from pykbroker.errors import KafkaError
 from pykbroker.workbench.admin.cluster import Cluster
 from pykbroker.workbench.admin.local_broker import BrokerUnavailable
 from pykbroker.workbench.admin.records.appending import send_all
-from pykbroker.workbench.admin.records.decoded import registered_schemas
+from pykbroker.workbench.admin.records.decoded import OwnSchemas
 from pykbroker.workbench.admin.records.destination import OwnTopic, in_waiting_thread
 from pykbroker.workbench.admin.records.search import NoSuchTopic
 from pykbroker.workbench.admin.records.sending import Batch, Target
-from pykbroker.workbench.admin.records.types import rules_of, topic_types
-from pykbroker.workbench.admin.schemas import registry_with
+from pykbroker.workbench.admin.records.types import rules_of
 from pykbroker.workbench.loading.content import Content, Rows, SavedRecords
 from pykbroker.workbench.loading.limits import RecordRejected
 from pykbroker.workbench.loading.options import LoadOptions
@@ -29,7 +26,7 @@ from pykbroker.workbench.serde import input_file, saved_topic
 from pykbroker.workbench.serde.csv_layout.summary import TableSummary
 from pykbroker.workbench.serde.data_types import WriteRules
 from pykbroker.workbench.serde.dumps.recognition import likely_tool, tool_of
-from pykbroker.workbench.serde.encoders import Choice, Encoders, encoders_for_records, encoders_for_rows, type_encoders
+from pykbroker.workbench.serde.encoders import Choice, encoders_for_records, encoders_for_rows
 from pykbroker.workbench.serde.options import PAGE, ReadOptions
 from pykbroker.workbench.serde.record import NewRecord
 from pykbroker.workbench.serde.saved_topic import SavedTopic
@@ -37,10 +34,6 @@ from pykbroker.workbench.serde.text import PEEK_BYTES, in_memory
 from pykbroker.workbench.web.api.endpoint import endpoint, with_warnings
 from pykbroker.workbench.web.api.records.producing import existing_target
 from pykbroker.workbench.web.messages import MAX_SAVED_TOPIC_BYTES, UPLOAD_PATH, Response
-
-if TYPE_CHECKING:  # only a file with a schema needs these modules
-    from pykbroker.workbench.registry.state import Registered
-    from pykbroker.workbench.serde.schema_records import Encoder
 
 _RECORDS = "records"  # the format of records that were written by hand
 _MAX_FILE_BYTES, _MAX_RECORDS = 10_000_000, 200_000
@@ -110,30 +103,6 @@ class _Upload(NamedTuple):
     keys: Choice
     load_dump: bool
     max_records: int
-
-
-class _Schemas(NamedTuple):
-    """The SchemaSource of an upload. Use it in a thread."""
-
-    cluster: Cluster
-    topic: str
-
-    def registered(self, schema: str | int) -> "Encoder":
-        from pykbroker.workbench.serde.schema_records import Encoder
-
-        found = trio.from_thread.run(self._find, schema)
-        return Encoder(found.subject, found.id, found.schema)
-
-    async def _find(self, schema: str | int) -> "Registered":
-        if isinstance(schema, str):
-            return await (await registry_with(self.cluster, schema)).by_subject(schema)
-        known = await registered_schemas(self.cluster, self.topic, [schema])
-        if schema not in known.registered:
-            raise ValueError(known.problems.get(schema, f"Schema {schema} not found"))
-        return known.registered[schema]
-
-    def typed(self, *, values: bool, keys: bool) -> Encoders:
-        return type_encoders(trio.from_thread.run(topic_types, self.cluster, self.topic), values=values, keys=keys)
 
 
 class _Topic(OwnTopic):
@@ -261,7 +230,7 @@ async def produce_file(
     upload = _Upload(name, content, input, key if key.strip() else None, options, values, keys, load_dump, max_records)
     choices, rules = LoadOptions(now, no_schemas, keep_ids, by_key, partitioner), rules_of(cluster, topic)
     with cluster.part(_Running).upload(topic, name) as progress:
-        read = partial(_read, upload, _Schemas(cluster, topic), rules, choices, warnings.append, progress)
+        read = partial(_read, upload, OwnSchemas(cluster, topic), rules, choices, warnings.append, progress)
         checked, table = await in_waiting_thread(read)
         own = _Topic(cluster, topic, may_compress=isinstance(checked, SavedRecords), partitioner=partitioner)
         own.progress = progress
@@ -271,7 +240,7 @@ async def produce_file(
 
 def _read(
     upload: _Upload,
-    schemas: _Schemas,
+    schemas: OwnSchemas,
     rules: WriteRules,
     choices: LoadOptions,
     warn: Callable[[str], object],
@@ -320,7 +289,7 @@ def _kind_of_whole_records(upload: _Upload) -> str | None:
 def _whole_records(
     upload: _Upload,
     kind: str,
-    schemas: _Schemas,
+    schemas: OwnSchemas,
     rules: WriteRules,
     choices: LoadOptions,
     warn: Callable[[str], object],

@@ -1,6 +1,7 @@
 """The views Schemas and Schema, decoded records, the filter by field, and sending a record again."""
 
 import json
+import re
 import uuid
 from urllib.parse import quote
 
@@ -147,21 +148,27 @@ def test_produce_dialogs_offer_the_topics_schemas_and_the_list_shows_formats(pag
     expect(page.get_by_role("link", name="sales-key")).to_be_visible()
     dialog = page.get_by_role("dialog")
     press(page, "Produce")
+    key, value = dialog.locator("[name=key]"), dialog.locator("[name=value]")
+    expect(value).to_have_value(re.compile('"day"'))
+    value.fill("edited")
+    press(dialog, "Generate another")
+    expect(value).to_have_value(re.compile('"day"'))
+    drawn_key, drawn = key.input_value(), json.dumps(json.loads(value.input_value()))
     submit(page, "Produce")
     expect(dialog).to_have_count(0)
     press(page, "Produce")
     dialog.get_by_label("Schema of the value").select_option("No schema")
     expect(dialog).to_contain_text("consumers may fail")
-    submit(page, "Produce", value='{"id": 2}')
+    submit(page, "Produce", key="1", value='{"id": 2}')
     press(page, "Produce from a file")
     dialog.locator("[name=file]").set_input_files({"name": "a.csv", "mimeType": "", "buffer": b"id,day\n3,01/03/2026"})
     submit(page, "Produce", key="id")
     expect(dialog.get_by_role("alert")).to_contain_text("date_order")
     dialog.get_by_label("date_order").select_option("dmy")
     submit(page, "Produce")
-    texts = ['{"id": 3, "day": "2026-03-01"}', 'no schema {"id": 2}', '{"id": 1, "day": "2026-01-31"}']
+    texts = ['{"id": 3, "day": "2026-03-01"}', 'no schema {"id": 2}', drawn]
     expect(values(page)).to_have_text(texts)
-    expect(page.locator("td.records-key")).to_have_text(["3", "1", "1"])
+    expect(page.locator("td.records-key")).to_have_text(["3", "1", drawn_key])
     expect(page.locator(".records td:last-child")).to_have_text(
         [f"Avro, id {number}", "plain JSON", f"Avro, id {number}"]
     )

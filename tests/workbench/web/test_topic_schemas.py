@@ -41,21 +41,26 @@ def test_a_topic_and_its_subjects_name_each_other(api):
 
 
 @pytest.mark.parametrize(
-    ("topic", "schema", "value"),
+    ("topic", "schema"),
     [
-        ("avro", SALE, {"id": 1, "price": 1.5, "day": "2026-01-31"}),
-        ("json", {"type": "object", "properties": {"n": {"type": "integer", "minimum": 5}}}, {"n": 5}),
-        ("proto", PROTO, {"a": "text"}),
+        ("avro", SALE),
+        ("json", {"type": "object", "properties": {"n": {"type": "integer", "minimum": 5}}}),
+        ("proto", PROTO),
     ],
 )
-def test_the_offered_examples_can_be_produced(api, topic, schema, value):
+def test_the_offered_examples_can_be_produced(api, topic, schema):
     create(api, topic, key='"long"', value=schema)
     choices = api.get("topics/schemas", topic=topic)
     [key], first = choices["key"], next(choice for choice in choices["value"] if choice["example"])
     assert (key["subject"], first["subject"]) == (f"{topic}-key", f"{topic}-value")
     parts = {"key": key["example"], "key_schema": key["id"], "value": first["example"], "schema": first["id"]}
     api.call("records/produce", topic=topic, message=first["message"], **parts)
-    assert decoded(api, topic) == [(1, value)]
+    assert decoded(api, topic) == [(json.loads(key["example"]), json.loads(first["example"]))]
+
+
+def test_each_request_generates_other_examples(api):
+    create(api, "drawn", value=record("Id", id=logical("string", "uuid")))
+    assert len({api.get("topics/schemas", topic="drawn")["value"][0]["example"] for _ in range(2)}) == 2
 
 
 def test_the_schema_and_message_of_the_newest_record_are_offered_without_a_subject_of_the_topic(api):

@@ -19,7 +19,7 @@ from pykbroker.workbench.admin.records.loading import limits_of
 from pykbroker.workbench.admin.records.sending import Batch, Target
 from pykbroker.workbench.admin.records.types import rules_of, topic_types
 from pykbroker.workbench.admin.sql.topics import Topics
-from pykbroker.workbench.admin.topics import describe_topic, describe_topics
+from pykbroker.workbench.admin.topics import describe_topics, no_such_topic
 from pykbroker.workbench.loading.content import Rows
 from pykbroker.workbench.serde.decoding import Decoded, decode
 from pykbroker.workbench.serde.encoders import Choice, encoders_for_rows
@@ -79,7 +79,8 @@ def _keys_of(cluster: Cluster, topic: str) -> list[Any]:
     from pykbroker.workbench.generating.topic_keys import live_keys
 
     run, topics = trio.from_thread.run, Topics(cluster)
-    run(describe_topic, cluster, topic)  # raises an error for a missing topic
+    if topic not in run(topics.names):
+        raise ValueError(run(no_such_topic, cluster, topic))
     run(topics.begin, [topic])
     declared = run(topic_types, cluster, topic).key
 

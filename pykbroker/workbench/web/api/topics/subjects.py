@@ -1,11 +1,13 @@
 """Relates topics to subjects by the serializers' naming strategies, and lists the schemas for a new record.
 
 The list has the latest schemas of TOPIC-value, TOPIC-key and TOPIC-RecordName, and those of the newest 100 records,
-with an entry for each Protobuf message. A schema that allows only huge values, or is very intricate, gets no example.
+with an entry for each Protobuf message. Each has a newly generated example, unless the schema is too intricate or
+allows only huge values.
 """
 
 from collections.abc import Iterator
 from itertools import islice
+from secrets import randbits
 from typing import TYPE_CHECKING, NamedTuple
 
 from pykbroker.broker.pending import in_thread
@@ -16,13 +18,15 @@ from pykbroker.workbench.admin.records.search import Search, step
 from pykbroker.workbench.admin.records.types import topic_types
 from pykbroker.workbench.admin.schemas import has_registry, registry_of
 from pykbroker.workbench.schemas.base import PROTOBUF, DataError, SchemaError
-from pykbroker.workbench.schemas.example import example_of
+from pykbroker.workbench.schemas.example import MAX_EXAMPLE_BYTES
 from pykbroker.workbench.serde.data_types import DataType
+from pykbroker.workbench.serde.options import PAGE
 from pykbroker.workbench.web.api.endpoint import endpoint
 
 if TYPE_CHECKING:
     from pykbroker.workbench.registry.records import Version
     from pykbroker.workbench.registry.state import Registered, State
+    from pykbroker.workbench.serde.schema_records import Encoder
 
 _KEY, _VALUE = "key", "value"
 _MAX_LISTED = 20
@@ -39,7 +43,7 @@ class TopicSubject(NamedTuple):
 
 
 class SchemaChoice(NamedTuple):
-    """A schema for a new record. `example` is JSON text that fits it, or null if none was found.
+    """A schema for a new record. `example` is random JSON text that fits it, or null if none was found.
 
     `is_deleted`: this version is softly deleted, and is offered because records use it.
     """
@@ -114,11 +118,13 @@ async def schema_choices(cluster: Cluster, topic: str) -> SchemaChoices:
 
 
 def _type_choice(declared: DataType) -> TypeChoice:
+    from pykbroker.workbench.serde.schema_records import Encoder
+
     try:
         codec = declared.codec()
     except SchemaError:  # writing reports the reason
         return TypeChoice(declared.text, None, None)
-    return TypeChoice(declared.text, codec.format, example_of(codec.schema, codec.message))
+    return TypeChoice(declared.text, codec.format, _generated(Encoder.of_codec(declared.text, codec)))
 
 
 def topic_of(state: "State", version: "Version") -> str | None:
@@ -155,7 +161,22 @@ def _choices(schemas: "list[tuple[Registered, bool]]", used: list[str | None]) -
 
 
 def _example(found: "Registered", message: str | None) -> str | None:
-    return None if found.schema.TYPE == PROTOBUF and message is None else example_of(found.schema, message)
+    from pykbroker.workbench.serde.schema_records import Encoder
+
+    lacks_message = found.schema.TYPE == PROTOBUF and message is None
+    return None if lacks_message else _generated(Encoder(found.subject, found.id, found.schema, message))
+
+
+def _generated(encoder: "Encoder") -> str | None:
+    """Returns a value as `pykbroker generate` draws it without rules, or None if it finds none that can be edited."""
+    from pykbroker.workbench.generating.generator import Generator, Recipe
+
+    try:
+        generator = Generator(Recipe({}, randbits(31), 1), (encoder, None), lambda _: [], PAGE)
+        text = generator.shown(next(generator.records()))
+    except ValueError:  # the dialog says so, and the user can still write a value
+        return None
+    return text if len(text) <= MAX_EXAMPLE_BYTES else None
 
 
 def _messages(found: "Registered", used: list[str | None]) -> list[str | None]:

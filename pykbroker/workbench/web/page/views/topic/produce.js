@@ -3,7 +3,7 @@
 import { get, write } from "../../lib/api.js";
 import { h, show } from "../../lib/dom.js";
 import { count, number, schemaFormat } from "../../lib/format.js";
-import { area, dialog, field, input, report, toast, warning } from "../../lib/parts.js";
+import { area, button, dialog, field, input, report, toast, warning } from "../../lib/parts.js";
 import { headersOf, linesOf, numberOf } from "../../lib/typed.js";
 import { indented } from "./content.js";
 
@@ -27,11 +27,17 @@ const select = (name, options, unset) =>
   h("select", { name }, [["", unset], ...options].map(([value, text]) => h("option", { value }, text)));
 const oneOf = (name, words, unset = "Fail if ambiguous") => select(name, words.map((word) => [word, word]), unset);
 
+// Returns the types and schemas of the keys and the values. Each call gets new examples.
+async function choicesOf(view) {
+  const schemas = await view.get("topics/schemas", { topic: view.query.name });
+  const of = (role) => [schemas[`${role}_type`] ?? [], schemas[role]].flat();
+  return { key: of("key"), value: of("value") };
+}
+
 // Returns null after a double click. If the registry fails, writing without a schema stays possible.
 async function schemasOf(view) {
-  const schemas = await view.get("topics/schemas", { topic: view.query.name }).catch(({ message }) =>
+  const schemas = await choicesOf(view).catch(({ message }) =>
     ({ key: [], value: [], problem: warning(NO_SCHEMAS, message) }));
-  for (const role of ["key", "value"]) schemas[role] = [schemas[`${role}_type`] ?? [], schemas[role]].flat();
   return view.signal.aborted || document.querySelector("dialog") ? null : schemas;
 }
 
@@ -65,17 +71,24 @@ function chooser(role, choices, onchoice) {
   };
 }
 
-// A field whose text is the chosen schema's example until the user edits it.
+// A field whose text is the chosen schema's example until the user edits it. `renew` takes it from newer choices.
 function editor(role, choices, title, control, layOut, plainHint) {
   const hint = h("span");
   let example = "";
+  let chosen;
+  const fill = (choice) => (control.value = example = choice?.example ? layOut(choice.example) : "");
   const { element, parameters } = chooser(role, choices, (choice) => {
-    if (control.value === example) control.value = example = choice?.example ? layOut(choice.example) : "";
+    chosen = choice;
+    if (control.value === example) fill(choice);
     const encoded = choice && (choice.type ? `JSON, which is encoded as ${choice.type}.`
       : `JSON, which is encoded with the schema (${schemaFormat(choice.format)}).`);
     show(hint, encoded ?? plainHint, choice && !choice.example && !lacksMessage(choice) && " No example could be made for it.");
   });
-  return { element: [element, field(title, control, hint)], parameters };
+  function renew(newer) {
+    const same = chosen && newer.find(({ id, message }) => id === chosen.id && message === chosen.message);
+    if (same?.example) fill(same);
+  }
+  return { element: [element, field(title, control, hint)], parameters, renew };
 }
 
 export async function produce(view, { name, partitions, loss_warning }) {
@@ -84,11 +97,19 @@ export async function produce(view, { name, partitions, loss_warning }) {
   const keys = editor("key", schemas.key, "Key", input("key", { placeholder: "None" }), String);
   const values = editor("value", schemas.value, "Value", area("value", 8), indented, AS_TYPED);
   const onchange = ({ currentTarget: box }) => (box.form.elements.value.disabled = box.checked);
+  const problem = h("span.red", { role: "status" });
+  const generate = () => choicesOf(view).then(({ key, value }) => {
+    keys.renew(key);
+    values.renew(value);
+    show(problem);
+  }, ({ message }) => show(problem, message));
   dialog(`Produce to ${name}`, [
     registryWarning(loss_warning),
     schemas.problem,
     keys.element,
     values.element,
+    [...schemas.key, ...schemas.value].some(({ example }) => example) &&
+      h("p", button("Generate another", generate), " ", problem),
     h("label", input("tombstone", { type: "checkbox", onchange }), " Tombstone (null value)"),
     field("Headers", area("headers", 2), "One per line, such as source=web, or a JSON object. Spaces are kept."),
     field("Partition",

@@ -29,22 +29,19 @@ def test_the_kit_and_the_command_write_the_same_records(options):
         rules = {"id": "o-{n}", "customer": "keys:customers"}
         for schema in None, "order":
             kafka.generate("kit", rules, 30, key="id", seed=7, schema=schema)
-            words = [*map("=".join, rules.items()), *(["--schema", schema] if schema else [])]
-            run(kafka, "generate", "command", *words, "-n", 30, "--key", "id", "--seed", 7, *registry_of(kafka))
+            words = [*map("=".join, rules.items()), "--registry", kafka.schema_registry_url]
+            words += ["--schema", schema] if schema else []
+            run(kafka, "generate", "command", *words, "-n", 30, "--key", "id", "--seed", 7)
         assert stored(kafka, "kit") == stored(kafka, "command")
         assert {own.key for own in kafka.records("kit")} == {b"o-%d" % number for number in range(1, 61)}
         assert {own.decoded["customer"] for own in kafka.records("kit")} == {1, 2, 3, 4, 5}
 
 
-def registry_of(kafka):
-    return "--registry", kafka.schema_registry_url
-
-
-def test_a_test_is_repeatable_and_a_second_call_differs(kafka):
+def test_a_test_is_repeatable_and_a_second_call_differs():
     def two_calls():
-        kafka.clear()
-        assert [kafka.generate("t", {"id": "{uuid}"}) for _ in range(2)] == [10, 10]
-        return [own.value for own in kafka.records("t")]
+        with KafkaBroker() as kafka:
+            assert [kafka.generate("t", {"id": "{uuid}"}) for _ in range(2)] == [10, 10]
+            return [own.value for own in kafka.records("t")]
 
     values = two_calls()
     assert len(set(values)) == 20

@@ -18,7 +18,7 @@ from pykbroker.workbench.admin.records.search import Search, step
 from pykbroker.workbench.admin.records.types import topic_types
 from pykbroker.workbench.admin.schemas import has_registry, registry_of
 from pykbroker.workbench.schemas.base import PROTOBUF, DataError, SchemaError
-from pykbroker.workbench.schemas.example import MAX_EXAMPLE_BYTES
+from pykbroker.workbench.schemas.example import MAX_EXAMPLE_BYTES, example_of
 from pykbroker.workbench.serde.data_types import DataType
 from pykbroker.workbench.serde.options import PAGE
 from pykbroker.workbench.web.api.endpoint import endpoint
@@ -124,7 +124,9 @@ def _type_choice(declared: DataType) -> TypeChoice:
         codec = declared.codec()
     except SchemaError:  # writing reports the reason
         return TypeChoice(declared.text, None, None)
-    return TypeChoice(declared.text, codec.format, _generated(Encoder.of_codec(declared.text, codec)))
+    # A window's schema does not say that its numbers are times, so generated windows would be in 1970.
+    example = example_of(codec.schema) if declared.window else _generated(Encoder.of_codec(declared.text, codec))
+    return TypeChoice(declared.text, codec.format, example)
 
 
 def topic_of(state: "State", version: "Version") -> str | None:

@@ -62,6 +62,8 @@ def _type(key: Key) -> Schema:
             return {"type": ["array", "string"], "items": {"type": "string"}}
         case "files":  # a name with an unquoted dot makes a table
             return {"type": "object", "additionalProperties": {"type": ["string", "object"], "minLength": 1}}
+        case "rules":
+            return {"type": "object", "additionalProperties": {"type": ["string", "number", "boolean", "object"]}}
         case "integer":
             return {"type": "integer", "minimum": key.limits[0], "maximum": key.limits[1]}
         case "boolean":

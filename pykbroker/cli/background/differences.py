@@ -157,7 +157,7 @@ def _deleted_name(difference: Difference) -> str:
 
 def describe(folder: Folder, difference: Difference) -> str:
     kind, key, actual, declared = difference.kind, difference.key or "", difference.actual, difference.declared
-    name, file = words.name(difference.name), folder.relative(key)
+    name, file = words.name(difference.name), folder.relative(key) if key else "`generate`"
     values = f"is {'not set' if actual is None else actual}, and the project declares {declared or 'none'}"
     match kind:
         case Kind.PARTITIONS | Kind.REPLICAS:
@@ -178,6 +178,8 @@ def describe(folder: Folder, difference: Difference) -> str:
         case Kind.SCHEMA if difference.obstacle is Obstacle.INCOMPATIBLE:
             reasons = "".join(f" {words.ended(reason)}" for reason in difference.reasons)
             return f"The subject {name} lacks the schema of {file}, which is incompatible with it.{reasons}"
+        case Kind.CHANGED_RECORDS if not key:
+            return f"The rules, count, options or `keys:` topics of {name} have changed since it was generated."
         case Kind.LATER_VERSIONS:
             latest = (actual or "").rpartition(",")[2]
             return f"The latest schema of {name} is version {latest}, and the project's file is version {declared}."

@@ -41,7 +41,8 @@ class Obstacle(StrEnum):
 class Difference(NamedTuple):
     """`name` is the topic, subject or setting. `key` is a topic config's name, or the file of records or a schema.
 
-    A value is None if it is not set. For LATER_VERSIONS, `actual` has the versions, separated by commas.
+    Generated records have no file. A value is None if it is not set.
+    For LATER_VERSIONS, `actual` has the versions, separated by commas.
     For TOPIC, it is the existing topic whose name collides with the declared one.
     `affected` has the topics from which a setting would delete records, or the subjects that refer to the schemas
     that must be deleted, in the order in which they can be deleted.

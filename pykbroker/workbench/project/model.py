@@ -7,6 +7,7 @@ from typing import NamedTuple
 from pykbroker.broker.config.errors import ConfigError
 from pykbroker.broker.config.known_names import KAFKA_VERSION
 from pykbroker.broker.config.sources.setting import Setting
+from pykbroker.workbench.project.document import spelled
 from pykbroker.workbench.project.service import Service
 from pykbroker.workbench.serde.data_types import NO_TYPES, TopicTypes
 
@@ -15,10 +16,19 @@ class ProjectError(ConfigError):
     """The project file, or a file that it names, has a mistake. The message starts with that file's path."""
 
 
+class Generation(NamedTuple):
+    """A topic's `generate` and `count`. Its check adds `keys`, with a JSON list for each topic that `keys:` names."""
+
+    rules: Mapping[str, str]
+    total: int
+    keys: Mapping[str, bytes] = {}
+
+
 class RecordsFile(NamedTuple):
     """A topic's records, with the options of `produce` and `load`. keys.py describes them.
 
-    records.py applies the options of `produce`, except `compression`. The others are for its caller."""
+    records.py applies the options of `produce`, except `compression`. The others are for its caller.
+    With `generate`, `path` is the project file."""
 
     path: Path
     topic: str  # a dump may have several topics, or name none
@@ -56,6 +66,12 @@ class RecordsFile(NamedTuple):
     by_key: bool = False
     partitioner: str | None = None
     types: TopicTypes = NO_TYPES  # the topic's
+    generate: Generation | None = None
+
+    @property
+    def origin(self) -> str:
+        """Names the source of the records in a message."""
+        return f"{self.path}: {spelled(('topics', self.topic, 'generate'))}" if self.generate else str(self.path)
 
     @property
     def has_keys(self) -> bool:

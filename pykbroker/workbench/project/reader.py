@@ -15,7 +15,7 @@ from pykbroker.text.near_names import closest
 from pykbroker.workbench.project import configs, document
 from pykbroker.workbench.project.document import Float, Mistake, Place, Table, spelled
 from pykbroker.workbench.project.keys import PROJECT_KEYS, RECORDS_KEYS, ROW_KEYS, SERVICE_KEYS, TOPIC_KEYS, Key
-from pykbroker.workbench.project.model import DeclaredTopic, Project, RecordsFile
+from pykbroker.workbench.project.model import DeclaredTopic, Generation, Project, RecordsFile
 from pykbroker.workbench.project.model import ProjectError as ProjectError
 from pykbroker.workbench.project.notices import notices_in
 from pykbroker.workbench.project.service import Service
@@ -79,7 +79,7 @@ def _project(path: Path) -> Project:
     version, tables = values.get("kafka_version"), values.get("topics", {})
     settings, broker = configs.read_settings(values.get("settings", {}), version, path.parent)
     _check_topic_names(tables)
-    topics = {name: _topic(table, ("topics", name), broker, path.parent) for name, table in tables.items()}
+    topics = {name: _topic(table, ("topics", name), broker, path) for name, table in tables.items()}
     service = _service(values["service"]) if "service" in values else None
     notices = tuple(escaped(f"{path}: {notice}") for notice in notices_in(content))
     level, ports = values.get("compatibility", "").upper() or None, _ports(values.get("ports", {}), settings)
@@ -118,10 +118,10 @@ def _table(table: Any, keys: Mapping[str, Key], place: Place, folder: Path) -> T
     values = {name: _value(value, keys[name], (*place, name), folder) for name, value in table.items()}
     values = {name: value for name, value in values.items() if value is not False and value != ()}
     for name in values:
-        if keys[name].needs and values.keys().isdisjoint(keys[name].needs):
-            raise Mistake((*place, name), f"needs {' or '.join(keys[name].needs)}{_plural_advice(name, keys)}")
         if rivals := [other for other in keys[name].excludes if other in values]:
             raise Mistake((*place, name), f"cannot be combined with {rivals[0]}")
+        if keys[name].needs and values.keys().isdisjoint(keys[name].needs):
+            raise Mistake((*place, name), f"needs {' or '.join(keys[name].needs)}{_plural_advice(name, keys)}")
     return values
 
 
@@ -152,6 +152,8 @@ def _value(value: Any, key: Key, place: Place, folder: Path) -> Any:
             return tuple(_folder(entry, place, folder) for entry in value)
         case "files", dict():
             return _files(value, key, place, folder)
+        case "rules", dict():
+            return _rules(value, place)
         case ("version", str(text)) | ("version", Float(text)):
             return _version(text, place)
         case "table", _:
@@ -220,6 +222,23 @@ def _files(table: Table, key: Key, place: Place, folder: Path) -> dict[str, Path
     return files
 
 
+def _rules(table: Table, place: Place) -> dict[str, str]:
+    rules: dict[str, str] = {}
+    for name, value in document.flattened(table):
+        if name in rules:
+            raise Mistake((*place, name), "is given twice: remove one")
+        match value:
+            case str():
+                rules[name] = value
+            case int():
+                rules[name] = str(value).lower()
+            case Float(text) if text[-1].isdigit():
+                rules[name] = text.removeprefix("+")
+            case _:
+                raise Mistake((*place, name), 'must be a number, true, false or a rule in quotes, such as "DE,FR"')
+    return rules
+
+
 def _reject_misplaced_config(name: str, keys: Mapping[str, Key], place: Place) -> None:
     config = configs.dotted(name)
     if "config" in keys and config in TOPIC:
@@ -256,7 +275,7 @@ def _reject_unquoted_topics(topics: Table, text: str) -> None:
     for name, table in topics.items():
         for key, value in table.items() if isinstance(table, dict) else ():
             is_empty_config = key == "config" and value == {}
-            if is_empty_config and name not in with_config_header:
+            if key == "generate" or (is_empty_config and name not in with_config_header):
                 continue
             if parts := _nested_topic(value, (name, key)):
                 advice = _quoting_advice(parts)
@@ -283,7 +302,8 @@ def _nested_topic(table: Any, parts: Place) -> Place | None:
 
 def _is_topic_key(name: str, value: Any) -> bool:
     # The options of a records file do not count, because `compression` also begins the names of configs.
-    return name in TOPIC_KEYS and name not in RECORDS_KEYS and isinstance(value, dict) == (name == "config")
+    is_table = name in ("config", "generate")
+    return name in TOPIC_KEYS and name not in RECORDS_KEYS and isinstance(value, dict) == is_table
 
 
 def _check_topic_names(names: Iterable[str]) -> None:
@@ -298,10 +318,11 @@ def _check_topic_names(names: Iterable[str]) -> None:
             raise Mistake(place, f"collides with {other}, because Kafka treats . and _ alike")
 
 
-def _topic(values: Table, place: Place, broker: BrokerConfig, folder: Path) -> DeclaredTopic:
+def _topic(values: Table, place: Place, broker: BrokerConfig, path: Path) -> DeclaredTopic:
+    folder = path.parent
     config = configs.read_topic_config(values.get("config", {}), (*place, "config"), broker)
     types = TopicTypes(*(_type(values.get(name), (*place, name), folder) for name in ("key_type", "value_type")))
-    records = _records_file(values, place, types) if "records" in values else None
+    records = _records_file(values, place, types, path) if values.keys() & {"records", "generate"} else None
     partitions, replicas = values.get("partitions"), values.get("replication_factor")
     plain = tuple(role for role in ("key", "value") if values.get(f"{role}_type", "").lower() == "none")
     has_only_types = bool(any(types) or plain) and not (partitions or replicas or config or records)
@@ -319,11 +340,15 @@ def _type(text: str | None, place: Place, folder: Path) -> DataType | None:
     return declared._replace(name=str(_path(declared.name, place, folder)))
 
 
-def _records_file(values: Table, place: Place, types: TopicTypes) -> RecordsFile:
+def _records_file(values: Table, place: Place, types: TopicTypes, project: Path) -> RecordsFile:
     from pykbroker.workbench.project.read_options import read_options
 
     options = {name: values[name] for name in values.keys() & RECORDS_KEYS.keys()}
-    file = RecordsFile(values["records"], place[-1], types=types, **options)
+    if "generate" in values:  # its rules are checked with the schemas
+        options["generate"] = Generation(values["generate"], values["count"])
+    file = RecordsFile(values.get("records", project), place[-1], types=types, **options)
+    if file.generate:
+        return file
     if not file.path.is_file():
         raise Mistake((*place, "records"), f"{file.path} is not a regular file")
     if file.key_schema and not file.has_keys:

@@ -126,6 +126,15 @@ def _format(file: RecordsFile) -> InputFormat:
 
 
 @contextmanager
+def naming(file: RecordsFile) -> Iterator[None]:
+    """Turns a ValueError into a ProjectError."""
+    try:
+        yield
+    except ValueError as error:
+        raise ProjectError(f"{file.origin}: {error}") from None
+
+
+@contextmanager
 def _opened(file: RecordsFile) -> Iterator[File]:
     try:
         with io.BufferedReader(io.FileIO(file.path), PEEK_BYTES) as stream:

@@ -188,7 +188,7 @@ def test_each_option_of_produce_and_load_has_a_key():
     }
     own["--input"] += ("records",)  # which `load` reads without an option
     assert all(own[flag] in ((), key.choices) for flag, key in keys.items())
-    assert set(RecordsFile._fields) == {"path", "topic", "types", *RECORDS_KEYS}
+    assert set(RecordsFile._fields) == {"path", "topic", "types", "generate", *RECORDS_KEYS}
 
 
 def test_the_printed_schema_accepts_the_example_and_rejects_mistakes(capsys):

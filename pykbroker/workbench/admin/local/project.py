@@ -7,6 +7,7 @@ from typing import Final
 
 from pykbroker.broker.config.known_names import KAFKA_VERSION
 from pykbroker.broker.node.plan import OWN_SETTINGS
+from pykbroker.clock import SystemClock
 from pykbroker.isolation.kit import get_logger
 from pykbroker.text.escaping import one_line
 from pykbroker.workbench.admin.local.options import Options
@@ -44,6 +45,11 @@ class KitProject:
         lines = [str(declared.path), *(f"warning: {warning}" for warning in warnings)]
         self.notices = [f"pykbroker project: {one_line(line)}" for line in lines]
         self._with_partitions = lru_cache(_MAX_CACHED)(self._prepare)
+
+    @property
+    def has_old_times(self) -> bool:
+        span = self._state.recent_between
+        return span is not None and not span[0] <= SystemClock().wall_ms() < span[1]
 
     def start_of(self, options: Options) -> tuple[Options, StartState]:
         """Adds the project to a kit's options, which take precedence. Raises ConfigError."""
@@ -110,7 +116,7 @@ def kit_project(path: str, schemas: str | None = None) -> KitProject:
     own = stamp_of(path)
     others = ((file, stamp_of(file)) for file in named_files(_read(path, own), schemas))
     project = _checked(stamps := ((path, own), *others), schemas)
-    if any(stamp_of(file) != stamp for file, stamp in project.import_stamps.items()):
+    if project.has_old_times or any(stamp_of(file) != stamp for file, stamp in project.import_stamps.items()):
         _checked.cache_clear()
         return _checked(stamps, schemas)
     return project

@@ -10,6 +10,7 @@ schemas     registers the schemas, first in memory and then in the cluster; seed
 types       reads the schema files of the declared types, and hands the types to the operations and the commands
 lifting     finds the configs with which a topic accepts and keeps its saved records, or rejects the load
 opening     reads a records file with its schemas
+generated   makes the records of `generate`, and finds the keys that its rules name
 batches     encodes its records as batches, which are the same at each start and on each node
 loading     writes each record once
 dormant     lets a kit create a topic's logs and records at their first use

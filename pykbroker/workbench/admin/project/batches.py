@@ -28,7 +28,7 @@ def placed(records: Iterable[NewRecord], file: RecordsFile, partitions: int) -> 
         try:
             yield choose_partition(file.topic, partitions, record, round_robin, partitioner), record
         except KafkaError as error:
-            raise ProjectError(f"{file.path}: {error.message}") from None
+            raise ProjectError(f"{file.origin}: {error.message}") from None
 
 
 def chunks_of(
@@ -75,4 +75,4 @@ def rejection(file: RecordsFile, record: NewRecord, problem: str | None) -> Proj
     if problem and "without key" in problem:
         advice = "Give each record a key, for example with `key` or `key_separator` below the topic"
         problem = f"{problem}. {advice}, or set the topic's `cleanup.policy` to `delete`"
-    return ProjectError(f"{file.path}: {record.explain(problem or 'the record is invalid')}")
+    return ProjectError(f"{file.origin}: {record.explain(problem or 'the record is invalid')}")

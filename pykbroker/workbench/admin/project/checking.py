@@ -3,7 +3,7 @@
 import hashlib
 import os
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 from math import inf
 from typing import Final
@@ -51,7 +51,15 @@ def with_files(
     if state.schemas is not None:
         add_folder(state.schemas, warn, rehearsal.schemas)
     subjects, rules = rehearsal.schemas.call("GET", "/subjects"), with_rules(state, project).rules
-    for name, declared in project.topics.items():
+    order, readers = list(project.topics), dict[str, Callable[[], Iterator[NewRecord]]]()
+    if any(declared.records and declared.records.generate for declared in project.topics.values()):
+        from pykbroker.workbench.admin.project import generated
+
+        order, now = generated.filling_order(project), SystemClock().wall_ms()
+        topics, until = {name: topics[name] for name in order if name in topics} | topics, now + generated.MAX_AGE_MS
+        state = state._replace(recent_between=(now, until))
+    for name in order:
+        declared = project.topics[name]
         types = state.types.get(name, NO_TYPES)
         for data_type in filter(None, types):
             if data_type.kind == "subject" and data_type.name not in subjects and not declared.records:
@@ -61,7 +69,9 @@ def with_files(
         # The types are options only of a file of rows. They apply to a dump only where it has decoded values.
         file, topic = file._replace(types=NO_TYPES), topics[name]
         declarations = Declarations(rules.get(name, NO_RULES), types)
-        if (saved := read_saved(file, declarations, warn, rehearsal.schemas)) is None:
+        if file.generate:
+            file = generated.completed(file, declarations.rules, readers, state.types, rehearsal.registry)
+        if (saved := None if file.generate else read_saved(file, declarations, warn, rehearsal.schemas)) is None:
             file = file._replace(types=types)
         else:
             topic = topic._replace(partitions=topic.partitions or partitions_for(file, saved, rehearsal.schemas))
@@ -70,7 +80,7 @@ def with_files(
         if final := limits.after_filling(topic.config, now=file.now) if saved else {}:
             limits = limits.changed(CREATE_TIME)
         destination = Destination(topic.partitions or assumed.num_partitions, limits, SystemClock().wall_ms())
-        read = partial(opened, file, saved, destination, warn, rehearsal.schemas)
+        read = readers[name] = partial(opened, file, saved, destination, warn, rehearsal.schemas)
         keeper, extent = Keeper(room), None
         if saved is not None:
             sizes = PartitionSizes(destination.partitions)
@@ -93,7 +103,7 @@ def with_files(
         room -= 0 if keeper.kept is None else keeper.summary.size
         until = min(until, _result_changes_at(keeper.summary, limits, destination.now))
         own = dict(declared.config)
-        records = StartRecords(file, _digest(file), keeper.kept, keeper.summary, saved, extent, own, final)
+        records = StartRecords(file, _digest(file, topics), keeper.kept, keeper.summary, saved, extent, own, final)
         topics[name] = topic._replace(records=records)
     return state._replace(topics=topics, registry_records=rehearsal.records()), until
 
@@ -126,7 +136,7 @@ def _unused(project: Project, file: RecordsFile, subjects: list[str], role: str)
         return None
     folder = "" if subject in subjects else "name its folder in `schemas`, and "
     return (
-        f"{file.path}: the {role}s are plain text, which a deserializer for the schema {subject} cannot read. "
+        f"{file.origin}: the {role}s are plain text, which a deserializer for the schema {subject} cannot read. "
         f"To encode them, {folder}add {PROJECT.setting(option, subject)}. "
         f"To store them as they are, add {PROJECT.setting(f'{role}_type', 'none')}"
     )
@@ -168,13 +178,18 @@ def _validate(
                 raise rejection(file, chunk.records[batch.indexes[index]], problem or error.message) from None
 
 
-def _digest(file: RecordsFile) -> str:
+def _digest(file: RecordsFile, topics: dict[str, StartTopic]) -> str:
     """Hashes the content and the given options. The ledger stores the result, so all releases must compute the same."""
-    try:
-        with file.path.open("rb") as stream:
-            digest = hashlib.file_digest(stream, "sha256")
-    except OSError as error:
-        raise ProjectError(f"{file.path}: cannot read it: {error.strerror}") from None
+    if file.generate:  # the records do not count, because their times differ at each start
+        rules, total, keys = file.generate
+        sources = [records.digest for name in keys if (records := topics[name].records)]
+        digest, file = hashlib.sha256(ascii((rules, total, sources)).encode()), file._replace(generate=None)
+    else:
+        try:
+            with file.path.open("rb") as stream:
+                digest = hashlib.file_digest(stream, "sha256")
+        except OSError as error:
+            raise ProjectError(f"{file.path}: cannot read it: {error.strerror}") from None
     defaults = RecordsFile(file.path, file.topic)._asdict()
     options = file._asdict() | {"types": tuple(declared and declared.text for declared in file.types)}
     given = sorted(option for option in options.items() if option[1] != defaults[option[0]])

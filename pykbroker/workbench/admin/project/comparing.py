@@ -403,8 +403,8 @@ def _deleting_configs(before: TopicConfig, after: TopicConfig, content: list[Con
 def _records_differences(
     name: str, records: StartRecords, loaded: str | None, content: list[Content], blocked_subjects: set[str]
 ) -> Iterator[Difference]:
-    file = records.file
-    path, written = str(file.path), sum(partition.end for partition in content)
+    file, written = records.file, sum(partition.end for partition in content)
+    path = None if file.generate else str(file.path)
     if not written and records.summary.records:
         subjects = {file.schema, file.key_schema, *(own.name for own in file.types if own and own.kind == "subject")}
         yield Difference(

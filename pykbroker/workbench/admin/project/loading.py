@@ -78,7 +78,7 @@ async def load_once(
         if isinstance(outcome := await _examine(cluster, ledger, name, records, warn), _Load):
             loads.append(outcome)
         elif outcome:
-            warn(f"{records.file.path} {outcome}. To load it, delete the topic and start again")
+            warn(f"{records.file.origin} {outcome}. To load it, delete the topic and start again")
     if timed := {load.topic: files[load.topic] for load in loads if load.plan and files[load.topic].extent}:
         from pykbroker.workbench.admin.project.lifting import lift_existing
 
@@ -136,7 +136,7 @@ async def _adopt(cluster: Cluster, ledger: Ledger, identity: str, records: Start
         if is_same := await has_same_records(cluster, identity, records, loaded):
             await ledger.add(ENDED, {identity: records.digest})
     except (KafkaError, BrokerUnavailable) as error:
-        LOG.info("Cannot check whether %s still gives the loaded records: %s", records.file.path, error)
+        LOG.info("Cannot check whether %s still gives the loaded records: %s", records.file.origin, error)
         return False
     return is_same
 
@@ -150,7 +150,7 @@ async def _restore_lost(
             return None
         ends = await ends_of(cluster, name)
     except (KafkaError, BrokerUnavailable) as error:
-        LOG.info("Cannot check whether %s still has all records of %s: %s", name, records.file.path, error)
+        LOG.info("Cannot check whether %s still has all records of %s: %s", name, records.file.origin, error)
         return None
     progress = _progress(identity, [end.offset for end in ends])
     loss = f"{name} has lost records"
@@ -160,7 +160,7 @@ async def _restore_lost(
         or _has_foreign_records(ends, progress)
     ):
         return f"is only partly loaded, because {loss} and has changed since"
-    LOG.warning("Completing the load of %s, because %s, as after a power failure", records.file.path, loss)
+    LOG.warning("Completing the load of %s, because %s, as after a power failure", records.file.origin, loss)
     try:
         await _write_committed(cluster, name, records, warn, progress, is_as_rehearsed=False)
         await cluster.brokers.call_all(flush_topics, [name])
@@ -229,7 +229,7 @@ async def _write_file(
                     data = as_producer(data, progress.producer_id, sequences[batch.partition])
                     sequences[batch.partition] += len(batch.indexes)
                 await _send(cluster, topic, batch._replace(data=data, is_declared=True), chunk, file)
-    LOG.info("%s has the %s of %s", name, words.count(sum(totals), "record"), file.path)
+    LOG.info("%s has the %s of %s", name, words.count(sum(totals), "record"), file.origin)
     return totals
 
 

@@ -1,7 +1,6 @@
 """Opens a records file with its schemas. Raises ConfigError."""
 
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
 from functools import partial
 from typing import NamedTuple
 
@@ -16,6 +15,7 @@ from pykbroker.workbench.loading.target_keys import TargetKeys
 from pykbroker.workbench.project import records
 from pykbroker.workbench.project.model import ProjectError, RecordsFile
 from pykbroker.workbench.project.read_options import read_options
+from pykbroker.workbench.project.records import naming
 from pykbroker.workbench.registry.content import LATEST
 from pykbroker.workbench.registry.errors import Code, RegistryError
 from pykbroker.workbench.registry.transfer.calls import Call
@@ -88,16 +88,20 @@ def opened(
     """Registers or looks up the schemas of the file. Returns an iterator that no longer needs the registry."""
     project = _Project(file, file.types, schemas)
     if saved is None:
-        with _naming(file):
+        with naming(file):
             # A project must name the schema of its rows, so there are no default ones.
             encoders = encoders_for_rows(
                 project, NO_RULES, *project.choices, read_options(file), has_keys=file.has_keys
             )
+        if file.generate:
+            from pykbroker.workbench.admin.project import generated
+
+            return generated.records(file, encoders, topic.now)
         return records.read_records(file, warn, *encoders)
     # A topic that has a saved topic's partitions restores it, whatever its name is.
     partitions = None if topic.partitions == saved.partitions and not saved.is_dump else topic.partitions
-    load = _checked(file, saved, partitions, lambda warning: warn(f"{file.path}: {warning}"), schemas)
-    with _naming(file):
+    load = _checked(file, saved, partitions, lambda warning: warn(f"{file.origin}: {warning}"), schemas)
+    with naming(file):
         load.register(project)
 
     def placed() -> Iterator[NewRecord]:
@@ -115,17 +119,9 @@ def _checked(file: RecordsFile, saved: SavedTopic, partitions: int | None, warn:
         saved = own.encoded(saved, partial(project.decoded_encoders, rules))
     rules = WriteRules(window=types.window, typed_roles=types.typed_roles)
     load = Load(saved, file.topic, partitions, LoadOptions.of(file), PROJECT, warn, rules)
-    with _naming(file):
+    with naming(file):
         load.check(project)
     return load
-
-
-@contextmanager
-def _naming(file: RecordsFile) -> Iterator[None]:
-    try:
-        yield
-    except ValueError as error:
-        raise ProjectError(f"{file.path}: {error}") from None
 
 
 def _encoder(file: RecordsFile, subject: str, schemas: Schemas, version: int = LATEST) -> Encoder:
@@ -133,9 +129,9 @@ def _encoder(file: RecordsFile, subject: str, schemas: Schemas, version: int = L
         latest = schemas.by_subject(subject, version)
     except RegistryError as error:
         if error.code != Code.SUBJECT_NOT_FOUND:
-            raise ProjectError(f"{file.path}: cannot use the subject {subject!r}: {error}") from None
+            raise ProjectError(f"{file.origin}: cannot use the subject {subject!r}: {error}") from None
         advice = _subject_advice(subject, schemas)
-        raise ProjectError(f"{file.path}: the project has no subject {subject!r}; {advice}") from None
+        raise ProjectError(f"{file.origin}: the project has no subject {subject!r}; {advice}") from None
     return Encoder(subject, latest.id, latest.schema)
 
 
@@ -159,4 +155,4 @@ def _type_encoder(file: RecordsFile, declared: DataType, schemas: Schemas) -> En
     try:
         return Encoder.of_codec(declared.text, declared.around(codec_of(schema, declared.message)))
     except ValueError as error:
-        raise ProjectError(f"{file.path}: the type {declared.text} cannot be used: {error}") from None
+        raise ProjectError(f"{file.origin}: the type {declared.text} cannot be used: {error}") from None

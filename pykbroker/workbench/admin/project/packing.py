@@ -19,6 +19,7 @@ _MODULES: Final = {
     "Summary": "admin.project.kept",
     "Extent": "loading.limits",
     "Declarations": "project.records",
+    "Generation": "project.model",
     "RecordsFile": "project.model",
     "Entry": "registry.transfer.files",
     "DataType": "serde.data_types",

@@ -43,7 +43,7 @@ class Rehearsal:
     """An empty registry in memory."""
 
     def __init__(self, folder: SchemaFolder | None = None) -> None:
-        state = State()
+        self.registry = state = State()
         self._decisions: list[Decision] = []
         self.schemas = Schemas(
             in_memory(state, self._decisions.append), state.by_subject, folder.entries if folder else ()

@@ -112,6 +112,7 @@ class StartState(NamedTuple):
     cached: tuple[str, str] | None = None  # the file and the fingerprint under which cache.py has stored the state
     rules: Mapping[str, "WriteRules"] = {}  # of the topics that have any
     rejection: str | None = None  # why the running broker cannot use this state before it has the project's settings
+    recent_between: tuple[float, float] | None = None  # the times in ms at which the generated records count as recent
 
     @property
     def files(self) -> dict[str, StartRecords]:

@@ -23,6 +23,7 @@ def test_without_settings_the_container_runs_kafkas_default_node(container: Cont
     container.run("! command -v cc && ! command -v gcc")
     produce("localhost:9092", b"kept")
     assert "kept" in container.run("pykbroker sql -b localhost:9092 'select _value from orders'")
+    assert "@" in container.run("pykbroker generate -b localhost:9092 users 'email={email}' --dry-run")
     container.run(f"touch {' '.join(f'{volume}/written' for volume in container.docker.attrs['Config']['Volumes'])}")
     assert container.docker.attrs["Config"]["User"] == "1000"
     assert container.run("id -un; id -G; echo $HOME") == "appuser\n1000\n/home/appuser\n"

@@ -12,6 +12,7 @@ RUN cd /src \
  && list "['project']['dependencies']" > dependencies.txt \
  && list "['project']['optional-dependencies']['gzip']" >> dependencies.txt \
  && list "['project']['optional-dependencies']['sql']" >> dependencies.txt \
+ && list "['project']['optional-dependencies']['faker']" >> dependencies.txt \
  && list "['build-system']['requires']" > backend.txt \
  && python3 -m venv /opt/pykbroker \
  && /opt/pykbroker/bin/pip download --no-cache-dir --constraint requirements.txt --dest wheels \
@@ -20,7 +21,7 @@ RUN cd /src \
 COPY README.md LICENSE NOTICE /src/
 COPY tools/build_hook.py /src/tools/
 COPY pykbroker /src/pykbroker
-RUN PYKBROKER_COMPILE=records /opt/pykbroker/bin/pip install --no-cache-dir --no-index --find-links /src/wheels '/src[gzip,sql]'
+RUN PYKBROKER_COMPILE=records /opt/pykbroker/bin/pip install --no-cache-dir --no-index --find-links /src/wheels '/src[gzip,sql,faker]'
 
 COPY tools/image/tmp-link.c /src/
 RUN gcc -std=gnu23 -O2 -Wall -Wextra -o /src/tmp-link /src/tmp-link.c

@@ -21,6 +21,7 @@ from tools.bench import (
     filters,
     first_up,
     flood,
+    generate,
     java_tools,
     kit,
     offsets,
@@ -48,7 +49,7 @@ Starters = dict[str, Callable[[Path], Broker]]  # each starts a broker on a new 
 Roots = dict[str, Path]  # the folder with the package, for each pykbroker that is measured
 # Each of these prints its own table.
 TABLES: dict[str, Callable[[int], str]] = {
-    suite.NAME: suite.table for suite in (projects, offsets, filters, trace, searches, sql, whole_tests)
+    suite.NAME: suite.table for suite in (projects, offsets, filters, trace, searches, sql, generate, whole_tests)
 }
 STARTS: dict[str, Callable[[Path], suites.Figures]] = {kit.START: kit.starts, first_up.NAME: first_up.measure}
 ALONE = (

@@ -4,7 +4,7 @@ Each function is one script, with read() or write(). It imports only what it nee
 """
 
 import sys
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 PARTITIONS = 3
@@ -274,6 +274,44 @@ def produce_protobuf(file: str, name: str, schema_id: str) -> None:
 
     make, prefix = message_class(name), int(schema_id).to_bytes(5) + {"Customer": b"\0", "Order": b"\2\4"}[name]
     write({"value": prefix + ParseDict(json.loads(line), make()).SerializeToString()} for line in lines(file))
+
+
+def random_orders(count: str, now: Callable[[], object]) -> Iterator[dict[str, Any]]:
+    import random
+    import uuid
+
+    for number in range(1, int(count) + 1):
+        yield {
+            "number": number,
+            "id": str(uuid.uuid4()),
+            "customer": f"c-{random.randint(1, 1000)}",
+            "status": "PAID" if random.random() < 0.9 else "FAILED",
+            "amount": random.randint(100, 9999) / 100,
+            "placed": now(),
+        }
+
+
+def generate_json(count: str) -> None:
+    import json
+    from datetime import UTC, datetime
+
+    orders = random_orders(count, lambda: datetime.now(UTC).isoformat(timespec="milliseconds"))
+    write({"key": order["id"], "value": json.dumps(order)} for order in orders)
+
+
+def generate_avro(count: str, schema_file: str, schema_id: str) -> None:
+    import io
+    import time
+
+    from fastavro import schemaless_writer
+
+    def encode(order: dict[str, Any]) -> bytes:
+        schemaless_writer(stream := io.BytesIO(), schema, order)
+        return prefix + stream.getvalue()
+
+    schema, prefix = avro_schema(schema_file), int(schema_id).to_bytes(5)
+    orders = random_orders(count, lambda: time.time_ns() // 1_000_000)
+    write({"key": order["id"], "value": encode(order)} for order in orders)
 
 
 def load(file: str, dropped: str = "") -> None:

@@ -1,8 +1,9 @@
 """Draws the values of an Avro schema."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Iterable, Mapping
 from decimal import Decimal
-from functools import partial
+from functools import lru_cache, partial
+from operator import itemgetter
 from typing import Any
 from uuid import UUID
 
@@ -17,21 +18,48 @@ from pykbroker.workbench.generating.draws import (
     converted,
     objects,
 )
+from pykbroker.workbench.schemas.avro.encoder import encode
 from pykbroker.workbench.schemas.avro.example import scalar_example
 from pykbroker.workbench.schemas.avro.logical import family
 from pykbroker.workbench.schemas.avro.model import Collection, Enum, Fixed, Node, RecordSchema, Union
+from pykbroker.workbench.schemas.avro.scalars import Form, scalar_encoder
 from pykbroker.workbench.schemas.avro.schema import AvroSchema
 from pykbroker.workbench.schemas.avro.typed_decoder import time_of
 from pykbroker.workbench.schemas.base import MAX_VALUE_DEPTH
 from pykbroker.workbench.schemas.example import MAX_PARTS as PARTS_LIMIT
 from pykbroker.workbench.schemas.typed import TimeKind
+from pykbroker.workbench.serde.framing import framed
+from pykbroker.workbench.serde.schema_records import Encoder
 
 _MILLISECOND = 1_000_000  # in nanoseconds
+_CACHED_VALUES = 1024  # of a field
 
 
 def draw_of(schema: AvroSchema, _: str | None, ruled: Ruled, draws: Draws) -> Draw | None:
     """Returns None if no value has all the fields that have rules."""
     return _Walk(draws).draw(schema.root, "", ruled, ())
+
+
+def block_encoder(encoder: Encoder) -> Callable[[list[Any]], list[bytes]] | None:
+    """Returns a function that encodes drawn records a field at a time, which is faster. That raises DataError."""
+    assert isinstance(encoder.schema, AvroSchema)
+    root, prefix = encoder.schema.root, framed(encoder.id, b"")
+    if encoder.codec or not isinstance(root, RecordSchema):
+        return None
+    columns = [(itemgetter(name), _column_encoder(field.type)) for name, field in root.fields.items()]
+
+    def encode_all(rows: list[Any]) -> list[bytes]:
+        parts = [encode_column(map(field_of, rows)) for field_of, encode_column in columns]
+        return list(map(b"".join, zip([prefix] * len(rows), *parts, strict=True)))
+
+    return encode_all
+
+
+def _column_encoder(node: Node) -> Callable[[Iterable[Any]], Iterable[bytes]]:
+    if isinstance(node, Union | RecordSchema | Collection | Fixed) or node.kind == "bytes":  # these may be unhashable
+        return lambda values: [encode(node, value, Form.VALUE) for value in values]
+    encode_scalar = lru_cache(_CACHED_VALUES, typed=True)(scalar_encoder(node, Form.VALUE))
+    return lambda values: map(itemgetter(0), map(encode_scalar, values))
 
 
 class _Walk:

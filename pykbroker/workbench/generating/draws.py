@@ -21,7 +21,9 @@ DAY_MS: Final = 86_400_000
 _NULL_SHARE: Final = 0.1
 _MAX_EXACT_CHOICES: Final = 2**40  # choices() scales a float, which would skip values of a larger range
 _LIST_DEPTH: Final = 3  # a deeper list has one item, so that nested lists stay small
-_UUID_MASK, _UUID_BITS = ~(0xF << 76 | 0x3 << 62), 4 << 76 | 2 << 62  # version 4
+_UUID: Final = b"xxxxxxxx-xxxx-4xxx-yxxx-xxxxxxxxxxxx "  # version 4, and a separator
+_UUID_PLACES: Final = [at for at, letter in enumerate(_UUID) if letter in b"xy"]
+_UUID_VARIANTS: Final = bytes.maketrans(b"0123456789abcdef", b"89ab" * 4)
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 
 
@@ -52,11 +54,13 @@ class Draws:
         return converted(self.integers(), f"{(name or 'text').replace('%', '%%')}-%d".__mod__)
 
     def uuids(self) -> Draw:
-        bits = self.random().getrandbits
+        randbytes, width = self.random().randbytes, len(_UUID)
 
         def draw(numbers: Sequence[int]) -> list[str]:
-            texts = [f"{bits(128) & _UUID_MASK | _UUID_BITS:032x}" for _ in numbers]
-            return [f"{each[:8]}-{each[8:12]}-{each[12:16]}-{each[16:20]}-{each[20:]}" for each in texts]
+            text, digits = bytearray(_UUID * len(numbers)), randbytes(16 * len(numbers)).hex().encode()
+            for at, place in enumerate(_UUID_PLACES):  # each step fills one digit of all UUIDs
+                text[place::width] = digits[at::32].translate(_UUID_VARIANTS if _UUID[place] == ord("y") else None)
+            return text.decode().split()
 
         return draw
 

@@ -2,7 +2,7 @@
 
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import cache
 from importlib import import_module
 from itertools import batched, chain, count, repeat
@@ -261,6 +261,7 @@ class _SchemaRows:
             self._is_plain_key = bool(own and {each.kind for each in own.types} <= {"null", "integer", "text"})
         module = import_module(f"{__package__}.{_FORMATS[encoder.schema.TYPE]}")
         self._draw: Draw = module.draw_of(encoder.schema, encoder.message, tree or None, draws)
+        self._encode_all = module.block_encoder(encoder) if encoder.schema.TYPE == AVRO else None
         if self._draw is None:
             wanted = f" that has {words.names(tree)}" if tree else ""
             raise ValueError(f"no value of {words.name(encoder.subject)}{wanted} was found")
@@ -273,14 +274,23 @@ class _SchemaRows:
         return lambda numbers: [self._fixed[name]] * len(numbers) if name in self._fixed else draw(numbers)
 
     def draw(self, numbers: Sequence[int]) -> tuple[list[bytes], Iterable[Any]]:
-        rows, values, encode = self._draw(numbers), [], self._encoder.encode
+        rows = self._draw(numbers)
+        values = self._encoded(rows, numbers)
+        return values, map(self._key_of, rows, values)
+
+    def _encoded(self, rows: list[Any], numbers: Sequence[int]) -> list[bytes]:
+        """Encodes the rows, and replaces those that do not fit."""
+        values: list[bytes] = []
+        if self._encode_all:
+            with suppress(DataError):  # the loop finds the row
+                return list(self._encode_all(rows))
         for at, row in enumerate(rows):
             try:
-                values.append(encode(row))
+                values.append(self._encoder.encode(row))
             except DataError:
                 rows[at], data = self._fitting(numbers[at])
                 values.append(data)
-        return values, map(self._key_of, rows, values)
+        return values
 
     def _fitting(self, number: int) -> tuple[Any, bytes]:
         for _ in range(_ATTEMPTS):

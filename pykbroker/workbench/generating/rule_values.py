@@ -3,6 +3,7 @@
 from collections.abc import Callable, Sequence
 from datetime import date, time
 from decimal import Decimal
+from functools import lru_cache
 from json.encoder import encode_basestring
 from typing import Any, Final, NamedTuple
 
@@ -24,6 +25,7 @@ from pykbroker.workbench.generating.rules import (
 
 _OWN_PLACEHOLDERS: Final = ("n", "uuid", "now")
 _CHECKED_KEYS: Final = 20
+_CACHED_VALUES: Final = 10_000  # of a range
 
 Convert = Callable[[str], Any]
 
@@ -106,7 +108,7 @@ class RuleValues:
     def _between(self, low: int, high: int, convert: Callable[[int], Any]) -> Values:
         # The second value has all the decimals, which the ends may lack.
         samples = [convert(number) for number in (low, high, min(low + 1, high))]
-        return Values(converted(self._draws.integers(low, high), convert), samples)
+        return Values(converted(self._draws.integers(low, high), lru_cache(_CACHED_VALUES)(convert)), samples)
 
     def _placeholder(self, name: str, form: Form) -> Values:
         if name == "n":

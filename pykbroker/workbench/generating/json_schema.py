@@ -7,7 +7,7 @@ import math
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from decimal import Decimal
-from itertools import islice
+from itertools import islice, takewhile
 from typing import Any, Final
 
 from pykbroker.workbench.generating.draws import (
@@ -106,11 +106,7 @@ class _Walk:
         elif kind == "object":
             yield from self._objects(nodes, ruled, outer)
         elif kind == "array":
-            items = [child for node in nodes if (child := node.for_item(0))]
-            if item := self.draw(items, name, ruled or None, outer):
-                yield draws.lists(
-                    item, len(outer), min(int(facts.get("minItems", 0)), SMALL), facts.get("maxItems", SMALL)
-                )
+            yield from self._arrays(nodes, facts, name, ruled, outer)
         elif kind == "string":
             yield from self._strings(facts, name)
         elif kind == "boolean":
@@ -130,6 +126,19 @@ class _Walk:
                 members[name] = draw
         yield objects(members)
         yield objects({name: draw for name, draw in members.items() if name in required})
+
+    def _arrays(
+        self, nodes: list[Node], facts: dict[str, Any], name: str, ruled: Mapping[str, Ruled], outer: _Path
+    ) -> Iterator[Draw]:
+        def item(index: int) -> Draw | None:
+            return self.draw([child for node in nodes if (child := node.for_item(index))], name, ruled or None, outer)
+
+        if length := max((len(node.lists.get("prefixItems", ())) for node in nodes), default=0):  # a tuple
+            if items := list(takewhile(bool, map(item, range(length)))):
+                yield lambda numbers: list(map(list, zip(*(draw(numbers) for draw in items if draw), strict=True)))
+        elif each := item(0):
+            shortest = min(int(facts.get("minItems", 0)), SMALL)
+            yield self._draws.lists(each, len(outer), shortest, facts.get("maxItems", SMALL))
 
     def _strings(self, facts: dict[str, Any], name: str) -> Iterator[Draw]:
         draws, form = self._draws, facts.get("format")

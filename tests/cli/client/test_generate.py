@@ -192,7 +192,8 @@ def test_keys_join_except_deleted_ones(kit, cli, topic, rule, options):
 def test_a_projects_schemas_types_and_partitioner_apply(cli, tmp_path):
     project = typed_project.write_project(tmp_path)
     declared = '[topics.people]\npartitions = 5\nschema = "user"\nkey_type = "long"\npartitioner = "librdkafka"\n'
-    project.write_text(project.read_text() + declared)
+    (tmp_path / "none.jsonl").touch()
+    project.write_text(project.read_text() + declared + 'records = "none.jsonl"\n')
     with KafkaBroker(project=project) as broker:
         cli("people", "age={n}", "--key", "age", broker=broker)
         people = broker.records("people")

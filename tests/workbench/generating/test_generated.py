@@ -24,8 +24,16 @@ from tests.workbench.schemas.protobuf import support as protobuf
 from tests.workbench.schemas.protobuf import test_properties as random_protobuf
 
 NOW = datetime(2026, 3, 1, tzinfo=UTC)
-KEYS = {"texts": ["a", "007", "ä\n\"", "null"], "longs": [-1, 7, 2**62]}
-WORDS = {"DE": "DE", "New York": "New York", '"a, b"': "a, b", '"42"': "42", '"1..2"': "1..2", '"{*}"': "{*}", "5%s": "5%s"}
+KEYS = {"texts": ["a", "007", 'ä\n"', "null"], "longs": [-1, 7, 2**62]}
+WORDS = {
+    "DE": "DE",
+    "New York": "New York",
+    '"a, b"': "a, b",
+    '"42"': "42",
+    '"1..2"': "1..2",
+    '"{*}"': "{*}",
+    "5%s": "5%s",
+}
 AVRO_TYPES = {"string": "string", "integer": "long", "number": "double", "boolean": "boolean"}
 PROTOBUF_TYPES = {"string": "string", "integer": "int64", "number": "double", "boolean": "bool"}
 

@@ -55,7 +55,7 @@ def table(rounds: int, records: int = RECORDS) -> str:
 
 def _compare(broker: Server, schema: Path, records: int) -> Iterator[tuple[str, str, float, float]]:
     """Yields the title of each row, its target, our figure, and the peer's."""
-    command = [sys.executable, "-m", "pykbroker", NAME, _TOPIC, *_RULES.split(), "--key", "id", "-b", broker.bootstrap]
+    command = [sys.executable, "-m", "pykbroker", NAME, _TOPIC, *_RULES.split(), "-b", broker.bootstrap]
     for form, options, arguments in (
         ("JSON", [], []),
         ("Avro", ["--schema", schema.stem], [str(schema), str(broker.schema_ids[schema.stem])]),
@@ -63,7 +63,9 @@ def _compare(broker: Server, schema: Path, records: int) -> Iterator[tuple[str, 
         script = [sys.executable, scripts.__file__, f"generate_{form.lower()}", broker.bootstrap, _TOPIC]
         ours, tenth = ([*command, *options, "-n", str(count)] for count in (records, records // 10))
         theirs = [*script, str(records), *arguments]
-        yield f"{form}, records per CPU second", "≥ 1.0", _rate(broker, ours, records), _rate(broker, theirs, records)
+        for title, ours_keyed, theirs_keyed in ((form, [], []), (f"{form} with keys", ["--key", "id"], ["id"])):
+            rates = _rate(broker, ours + ours_keyed, records), _rate(broker, theirs + theirs_keyed, records)
+            yield f"{title}, records per CPU second", "≥ 1.0", *rates
         yield f"{records:,} {form}, a tenth of them, peak MB", "≤ 1.2", peak_memory_of(ours), peak_memory_of(tenth)
 
 

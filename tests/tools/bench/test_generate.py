@@ -10,4 +10,4 @@ from tools.bench import generate
 def test_each_row_runs_and_has_a_verdict() -> None:
     _, *lines = generate.table(rounds=1, records=2000).splitlines()
 
-    assert [line.split()[-1] in ("reached", "missed") for line in lines] == [True] * 4
+    assert [line.split()[-1] in ("reached", "missed") for line in lines] == [True] * 6

@@ -291,15 +291,15 @@ def random_orders(count: str, now: Callable[[], object]) -> Iterator[dict[str, A
         }
 
 
-def generate_json(count: str) -> None:
+def generate_json(count: str, key: str = "") -> None:
     import json
     from datetime import UTC, datetime
 
     orders = random_orders(count, lambda: datetime.now(UTC).isoformat(timespec="milliseconds"))
-    write({"key": order["id"], "value": json.dumps(order)} for order in orders)
+    write({"key": order.get(key), "value": json.dumps(order)} for order in orders)
 
 
-def generate_avro(count: str, schema_file: str, schema_id: str) -> None:
+def generate_avro(count: str, schema_file: str, schema_id: str, key: str = "") -> None:
     import io
     import time
 
@@ -311,7 +311,7 @@ def generate_avro(count: str, schema_file: str, schema_id: str) -> None:
 
     schema, prefix = avro_schema(schema_file), int(schema_id).to_bytes(5)
     orders = random_orders(count, lambda: time.time_ns() // 1_000_000)
-    write({"key": order["id"], "value": encode(order)} for order in orders)
+    write({"key": order.get(key), "value": encode(order)} for order in orders)
 
 
 def load(file: str, dropped: str = "") -> None:

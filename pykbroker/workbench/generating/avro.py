@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable, Mapping
 from decimal import Decimal
 from functools import lru_cache, partial
-from operator import itemgetter
+from operator import add, itemgetter
 from typing import Any
 from uuid import UUID
 
@@ -21,8 +21,8 @@ from pykbroker.workbench.generating.draws import (
 from pykbroker.workbench.schemas.avro.encoder import encode
 from pykbroker.workbench.schemas.avro.example import scalar_example
 from pykbroker.workbench.schemas.avro.logical import family
-from pykbroker.workbench.schemas.avro.model import Collection, Enum, Fixed, Node, RecordSchema, Union
-from pykbroker.workbench.schemas.avro.scalars import Form, scalar_encoder
+from pykbroker.workbench.schemas.avro.model import INTEGER_RANGES, Collection, Enum, Fixed, Node, RecordSchema, Union
+from pykbroker.workbench.schemas.avro.scalars import FLOAT_FORMATS, Form, scalar_encoder, varint
 from pykbroker.workbench.schemas.avro.schema import AvroSchema
 from pykbroker.workbench.schemas.avro.typed_decoder import time_of
 from pykbroker.workbench.schemas.base import MAX_VALUE_DEPTH
@@ -33,6 +33,7 @@ from pykbroker.workbench.serde.schema_records import Encoder
 
 _MILLISECOND = 1_000_000  # in nanoseconds
 _CACHED_VALUES = 1024  # of a field
+_length = lru_cache(_CACHED_VALUES)(varint)
 
 
 def draw_of(schema: AvroSchema, _: str | None, ruled: Ruled, draws: Draws) -> Draw | None:
@@ -49,17 +50,29 @@ def block_encoder(encoder: Encoder) -> Callable[[list[Any]], list[bytes]] | None
     columns = [(itemgetter(name), _column_encoder(field.type)) for name, field in root.fields.items()]
 
     def encode_all(rows: list[Any]) -> list[bytes]:
-        parts = [encode_column(map(field_of, rows)) for field_of, encode_column in columns]
+        parts = [encode_column(list(map(field_of, rows))) for field_of, encode_column in columns]
         return list(map(b"".join, zip([prefix] * len(rows), *parts, strict=True)))
 
     return encode_all
 
 
-def _column_encoder(node: Node) -> Callable[[Iterable[Any]], Iterable[bytes]]:
+def _column_encoder(node: Node) -> Callable[[list[Any]], Iterable[bytes]]:
     if isinstance(node, Union | RecordSchema | Collection | Fixed) or node.kind == "bytes":  # these may be unhashable
         return lambda values: [encode(node, value, Form.VALUE) for value in values]
     encode_scalar = lru_cache(_CACHED_VALUES, typed=True)(scalar_encoder(node, Form.VALUE))
-    return lambda values: map(itemgetter(0), map(encode_scalar, values))
+    kind = None if node.logical else node.kind
+
+    def encode_column(values: list[Any]) -> Iterable[bytes]:
+        types = set(map(type, values))  # the most common columns need no check of each value
+        if kind == "string" and types == {str} and all(map(str.isascii, values)):
+            return map(add, map(_length, map(len, values)), map(str.encode, values))
+        if kind == "double" and types == {float}:
+            return map(FLOAT_FORMATS[kind].pack, values)
+        if kind in ("int", "long") and types == {int} and max(map(abs, values)) in INTEGER_RANGES[kind]:
+            return map(varint, values)
+        return map(itemgetter(0), map(encode_scalar, values))
+
+    return encode_column
 
 
 class _Walk:

@@ -4,28 +4,32 @@ A structure is DuckDB's: a type's name, an object of structures, or a list with 
 """
 
 import json
-from typing import Any, Final
+from itertools import chain
+from typing import Any, Final, NamedTuple
 
-from duckdb import ColumnExpression, ConstantExpression, DuckDBPyRelation, Expression, FunctionExpression
+from duckdb import (
+    ColumnExpression,
+    ConstantExpression,
+    DuckDBPyRelation,
+    Expression,
+    FunctionExpression,
+    InvalidInputException,
+)
 
 from pykbroker.workbench.sql.types import can_be_struct
 
 _MAX_DEPTH: Final = 16
 _LONG_INTEGER: Final = r"(^|[\[:,])-?\d{16,}($|[\]},])"  # a double may not hold it
 _HUGE_INTEGER: Final = r"(^|[\[:,])-?(9\d{18}|\d{20,})($|[\]},])"  # a BIGINT may not hold it
+_DISTINCT_NAMES: Final = "map_keys(histogram(json_keys(fields)))"  # list(DISTINCT) would first keep all in memory
 _NAMES: Final = {"UBIGINT": "BIGINT", "HUGEINT": "BIGINT"}
 
 
-def field_names(file: DuckDBPyRelation) -> list[str] | None:
-    """Returns all names, those of the first records first. Returns None if a value is invalid or repeats a name."""
-    objects = file.filter("fields is not null").project('try(json_keys(fields)) as names, "offset", "partition"')
-    groups = objects.aggregate('names, min(("offset", "partition")) as first', "names").order("first")
-    found: dict[str, None] = {}
-    for names, _ in groups.iter_rows():
-        if names is None or len(set(names)) < len(names):
-            return None
-        found |= dict.fromkeys(names)
-    return list(found)
+class Survey(NamedTuple):
+    """`names` has all fields, those of the fullest objects first. `structures` has the fields that were asked for."""
+
+    names: list[str]
+    structures: dict[str, Any]
 
 
 def extracted(names: list[str]) -> Expression:
@@ -34,21 +38,27 @@ def extracted(names: list[str]) -> Expression:
     return FunctionExpression("json_extract", ColumnExpression("fields"), ConstantExpression(pointers))
 
 
-def structures(file: DuckDBPyRelation, names: list[str]) -> list[Any]:
-    """Returns the structure of each field."""
-    values = file.project(extracted(names).alias("v"))
-    cells = [f"v[{number + 1}]" for number in range(len(names))]
+def survey(file: DuckDBPyRelation, wanted: list[str]) -> Survey | None:
+    """Reads all objects. Returns None if one is invalid, or repeats a name."""
+    values = file.project(ColumnExpression("fields"), *[extracted(wanted).alias("v")] if wanted else ())
+    cells = [f"v[{number + 1}]" for number in range(len(wanted))]
     checks = (f"json_group_structure({cell}), bool_or(regexp_matches({cell}, '\\d{{16}}'))" for cell in cells)
-    (found,) = values.aggregate(", ".join(checks)).fetchall()
-    result = []
-    for cell, text, has_long_number in zip(cells, found[::2], found[1::2], strict=True):
+    try:
+        ((lists, *found),) = values.aggregate(", ".join([_DISTINCT_NAMES, *checks])).fetchall()
+    except InvalidInputException:
+        return None
+    lists = sorted(filter(None, lists or ()), key=lambda names: (-len(names), names))
+    if any(len(set(names)) < len(names) for names in lists):
+        return None
+    structures = {}
+    for name, cell, text, has_long_number in zip(wanted, cells, found[::2], found[1::2], strict=True):
         structure = _usable(json.loads(text or '"NULL"'), 0)
         if has_long_number:
             doubtful = _LONG_INTEGER if '"DOUBLE"' in text else _HUGE_INTEGER
             for (value,) in values.filter(f"regexp_matches({cell}, '{doubtful}')").project(cell).iter_rows():
                 structure = _widened(structure, json.loads(value))
-        result.append(structure)
-    return result
+        structures[name] = structure
+    return Survey(list(dict.fromkeys(chain.from_iterable(lists))), structures)
 
 
 def _usable(structure: Any, depth: int) -> Any:

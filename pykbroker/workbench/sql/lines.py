@@ -5,8 +5,10 @@ The file has a line for each record that is no tombstone. A cell is a number or 
 """
 
 import re
+from _json import make_encoder
 from collections.abc import Callable, Hashable, Iterable, Iterator
 from itertools import repeat
+from json.encoder import encode_basestring
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
@@ -17,16 +19,17 @@ from pykbroker.workbench.serde.record import Record
 from pykbroker.workbench.serde.shown import header_value
 from pykbroker.workbench.serde.temporary.spool import Spool
 from pykbroker.workbench.sql.model import QueryError, Source
-from pykbroker.workbench.sql.parts import Part, text_of_bytes, to_json
+from pykbroker.workbench.sql.parts import Part
 from pykbroker.workbench.sql.types import Struct
 from pykbroker.workbench.sql.values import json_value, text_of
 
+_VALUE: Final = Record._fields.index("value")
 SEPARATOR: Final = b"\x01"
 NOT_AN_OBJECT: Final = "It is not a JSON object."
 # `fields` is the JSON that the columns are made of, and `text` is `_value` if it differs from that.
 _VALUE_CELLS: Final = {"fields": "VARCHAR", "text": "JSON", "value_problem": "JSON"}
-_CONTROLS: Final = bytes(range(0x20))
-_LAST_COMMA: Final = re.compile(rb", *[\]}]")  # DuckDB accepts it, but a stock consumer does not
+# DuckDB accepts a comma before a closing bracket, but a stock consumer does not.
+_LAST_COMMA: Final = re.compile(rb",[ \t]*+[\]}]")
 
 
 class _Block(NamedTuple):
@@ -57,6 +60,7 @@ class Lines:
         self.max_line_bytes = 0
         self.has_problems = self.has_binary_keys = False
         self._topic, self._needs = topic, needs
+        self._needs_text = needs.column("_value")
         self._spool = Spool()
         self._last: dict[Hashable, tuple[int, int]] = {}  # the partition and the offset of each key's last record
 
@@ -64,19 +68,21 @@ class Lines:
         self._spool.close()
 
     def add(self, records: list[Record]) -> None:
-        needs, count = self._needs, len(records)
-        if needs.latest:
+        if self._needs.latest:
             self._note_keys(records)
-        records = [record for record in records if record.value is not None]
-        self.records += len(records)
-        self.tombstones += count - len(records)
-        if not records:
-            return
         columns: list[Any] = list(zip(*records, strict=True))
-        _, partitions, offsets, keys, values, headers, timestamps = columns
+        if tombstones := columns[_VALUE].count(None):
+            columns = list(zip(*(record for record in records if record.value is not None), strict=True))
+        self.records += len(records) - tombstones
+        self.tombstones += tombstones
+        if columns:
+            self._keep(*columns[1:])
+
+    def _keep(self, partitions: Any, offsets: Any, keys: Any, values: Any, headers: Any, timestamps: Any) -> None:
+        needs = self._needs
         names = {name for own in headers for name, _ in own} if any(headers) else set()
         has_schemas = KEY_HEADER in names or VALUE_HEADER in names
-        if needs.values and (has_schemas or min(values) < b"\2"):  # a schema id starts with 0 or 1
+        if needs.values and (has_schemas or self.value.may_have_new_schema(values)):
             values = list(map(self.value.noted, values, headers))
         block = _Block(
             partitions,
@@ -126,8 +132,11 @@ class Lines:
     def _cells(self, block: _Block, latest: set[tuple[int, int]], checks_json: bool) -> Iterator[Iterable[bytes]]:
         needs, number = self._needs, b"%d".__mod__
         headers = block.headers or [()] * len(block.offsets)
-        yield map(number, block.partitions)
-        yield map(number, block.offsets)
+        is_unparsed = needs.values and self.value.type is None and not checks_json and _are_plain_objects(block.values)
+        if is_unparsed and not any(map(needs.column, ("_partition", "_offset", "_key"))):  # no problem needs its place
+            yield repeat(SEPARATOR)
+        else:
+            yield map(b"%d\x01%d".__mod__, zip(block.partitions, block.offsets, strict=True))
         if needs.column("_timestamp"):
             yield map(number, block.timestamps)
         if needs.latest:
@@ -138,7 +147,7 @@ class Lines:
             yield map(self._key, block.keys, headers)
         if needs.values and self.value.type is not None:
             yield map(self._typed_value, block.values, headers)
-        elif needs.values and not checks_json and _are_plain_objects(block.values):
+        elif is_unparsed:
             yield block.values
             yield repeat(SEPARATOR)
         elif needs.values:
@@ -160,14 +169,14 @@ class Lines:
         part, text = self.value, b""
         try:
             fields = _cell([part.typed(data, headers)])
-            if isinstance(part.type, Struct) and self._needs.column("_value"):
+            if self._needs_text and isinstance(part.type, Struct):
                 text = _cell(part.decoded(data, headers, as_json=True).as_text())
         except ValueError as error:
             return SEPARATOR.join((b"", _cell(data), self._problem(error)))
         return SEPARATOR.join((fields, text, b""))
 
     def _plain_value(self, data: bytes, headers: Headers) -> bytes:
-        fields, text, problem = b"", _cell(data) if self._needs.column("_value") else b"", b""
+        fields, text, problem = b"", _cell(data) if self._needs_text else b"", b""
         try:
             decoded = self.value.decoded(data, headers)
             if decoded.has_schema:  # it is an Avro container file, which brings its own schema
@@ -184,23 +193,32 @@ class Lines:
         return _cell(str(error))
 
 
+def _text(data: object) -> str:
+    """Returns bytes as UTF-8, with an escape for each invalid byte. A UUID becomes its text."""
+    return data.decode(errors="backslashreplace") if isinstance(data, bytes) else str(data)
+
+
+# JSONEncoder would create this for each value, which takes longer than a small value does.
+_to_json: Final = make_encoder(None, _text, encode_basestring, None, ":", ",", False, False, True)
+
+
 def _cell(value: Any) -> bytes:
-    return to_json(value).encode(errors="replace")  # JSON may have half of a surrogate pair, but DuckDB may not
+    return "".join(_to_json(value, 0)).encode(errors="replace")  # DuckDB rejects half of a surrogate pair
 
 
 def _headers(headers: Headers) -> bytes:
     if not headers:
         return b"{}"
-    return _cell({name: None if data is None else text_of_bytes(header_value(name, data)) for name, data in headers})
+    return _cell({name: None if data is None else header_value(name, data) for name, data in headers})
 
 
 def _are_plain_objects(values: list[bytes]) -> bool:
     """Returns whether the values can be written as they are. DuckDB then finds out whether they are valid."""
     joined = b" ".join(values)
-    if not min(values)[:1] == max(values)[:1] == b"{" or len(joined.translate(None, _CONTROLS)) < len(joined):
+    if not min(values)[:1] == max(values)[:1] == b"{" or any(map(joined.__contains__, (b"\n", b"\r", SEPARATOR))):
         return False
     try:
-        joined.decode()
+        joined.isascii() or joined.decode()
     except UnicodeDecodeError:
         return False
     return not _LAST_COMMA.search(joined)

@@ -1,14 +1,13 @@
 """Decodes the keys or the values of one topic, whose records may have many schemas."""
 
-import json
-from collections.abc import Hashable
+from collections.abc import Hashable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from pykbroker.text import json_text
-from pykbroker.workbench.schemas.base import JSON, PROTOBUF, DataError, Schema, SchemaError
+from pykbroker.workbench.schemas.base import AVRO, JSON, PROTOBUF, DataError, Schema, SchemaError
 from pykbroker.workbench.serde.decoding import Decoded, decode, without_schema
-from pykbroker.workbench.serde.framing import Headers, SchemaKey, frame_of
+from pykbroker.workbench.serde.framing import FRAME_BYTES, Headers, SchemaKey, frame_of
 from pykbroker.workbench.sql import types
 from pykbroker.workbench.sql.model import Source
 from pykbroker.workbench.sql.schema_types import declared_type, type_of, windowed
@@ -19,14 +18,6 @@ if TYPE_CHECKING:
 _MAX_UNKNOWN_IDS: Final = 100  # binary data may look like any number of schema ids, and each costs a request
 
 _Writer = tuple[SchemaKey | None, str | None]  # a schema's id or GUID, and its message
-
-
-def text_of_bytes(data: object) -> str:
-    """Returns bytes as UTF-8, with an escape for each invalid byte. A UUID becomes its text."""
-    return data.decode(errors="backslashreplace") if isinstance(data, bytes) else str(data)
-
-
-to_json: Final = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), default=text_of_bytes).encode
 
 
 class Part:
@@ -46,6 +37,8 @@ class Part:
         self._unknown: dict[SchemaKey, str] = {}  # with the reason
         self._writers: dict[_Writer, types.Type] = {}  # in the order of their first records
         self._names: dict[SchemaKey, tuple[str, ...]] = {}  # of the type that each of them declares first
+        self._prefixes: dict[bytes, tuple[Schema, _Writer]] = {}
+        self._prefix_bytes = FRAME_BYTES
         self.properties: dict[str, None] = {}  # those that JSON Schemas declare
         self._converters: dict[_Writer, types.Converter] = {}
         if declared and not declared.has_schema_id:
@@ -69,9 +62,21 @@ class Part:
         # Other binary data may name a schema by chance, so a schema counts once it has decoded something.
         if (frame.key, message) not in self._writers and self._decode(data, headers, as_json=False).has_schema:
             own = types.JSON if schema.TYPE == JSON else type_of(schema, message)
+            if not (declared or frame.is_in_header or isinstance(frame.key, str)) and data:
+                self._note_prefix(data, schema, (frame.key, message))
             self._names[frame.key] = tuple(schema.names()[:1])
             self._writers[frame.key, message] = windowed(own, declared and declared.window)
         return data
+
+    def _note_prefix(self, data: bytes, schema: Schema, writer: _Writer) -> None:
+        """Lets most data skip the search for its schema. In Protobuf, a zero byte selects the first message."""
+        if schema.TYPE == AVRO or data[FRAME_BYTES] == 0:
+            self._prefix_bytes = FRAME_BYTES + (schema.TYPE == PROTOBUF)
+            self._prefixes[data[: self._prefix_bytes]] = schema, writer
+
+    def may_have_new_schema(self, values: Sequence[bytes]) -> bool:
+        """Returns whether values without a header for their schema need noted(). A schema id starts with 0 or 1."""
+        return min(values) < b"\2" and not {value[: self._prefix_bytes] for value in values} <= self._prefixes.keys()
 
     def note_latest_schema(self) -> None:
         """Takes the type from the subject, for a topic without records."""
@@ -111,13 +116,22 @@ class Part:
         return without_schema(data, as_json=as_json) if decoded.format == JSON and not self.declared else decoded
 
     def typed(self, data: bytes, headers: Headers) -> Any:
-        """Returns the value that DuckDB casts to `type`, for to_json(). Raises DataError."""
-        value, _, key, _, message, _, _ = self.decoded(data, headers)
+        """Returns the value that DuckDB casts to `type`. Raises DataError."""
+        value, writer = self._read(data, headers)
         try:
-            convert = self._converters[key, message]
+            convert = self._converters[writer]
         except KeyError:
             raise DataError("It has no schema id, unlike the others.") from None
         return convert(value) if convert and value is not None else value
+
+    def _read(self, data: bytes, headers: Headers) -> tuple[Any, _Writer]:
+        if not headers and (known := self._prefixes.get(data[: self._prefix_bytes])):
+            try:
+                return known[0].decode(data[FRAME_BYTES:]), known[1]
+            except DataError:
+                pass  # decoded() gives the whole message
+        decoded = self.decoded(data, headers)
+        return decoded.value, (decoded.key, decoded.message)
 
     def _schema(self, key: SchemaKey) -> Schema:
         if (schema := self._schemas.get(key)) is not None:

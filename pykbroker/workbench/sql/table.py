@@ -57,15 +57,22 @@ class Table:
         lines.key.combine()
         lines.value.combine(self._choose)
         lines.write(path)
-        self._file = file = partial(self._read, connection, path)
+        self._file = partial(self._read, connection, path)
         if self._needs.values and lines.value.type is None:
-            if (names := inference.field_names(file())) is None:
-                lines.write(path, checks_json=True)
-                names = inference.field_names(file())
-            if names is None:
-                raise QueryError(f"{words.name(self.topic)} has JSON that DuckDB cannot read")
-            names = list(dict.fromkeys(names) | lines.value.properties)
-            self._structures = inference.structures(file(), list(self._wanted)) if self._choose(names) else []
+            self._infer(path)
+
+    def _infer(self, path: Path) -> None:
+        """One pass is enough if the query spells its fields as the records do."""
+        guessed = [name for name in self._statement.names if self._statement.mentions(name, self.topic)]
+        if (survey := inference.survey(self._file(), guessed)) is None:
+            self.lines.write(path, checks_json=True)
+            survey = inference.survey(self._file(), guessed)
+        if survey:
+            wanted = list(self._choose(list(dict.fromkeys(survey.names) | self.lines.value.properties)))
+            survey = survey if survey.structures.keys() >= {*wanted} else inference.survey(self._file(), wanted)
+        if survey is None:
+            raise QueryError(f"{words.name(self.topic)} has JSON that DuckDB cannot read")
+        self._structures = [survey.structures[name] for name in self._wanted]
 
     def view(self, *, is_latest: bool) -> DuckDBPyRelation:
         rows = self._file().filter("is_latest") if is_latest else self._file()

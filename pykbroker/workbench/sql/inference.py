@@ -4,6 +4,7 @@ A structure is DuckDB's: a type's name, an object of structures, or a list with 
 """
 
 import json
+from collections import Counter
 from itertools import chain
 from typing import Any, Final, NamedTuple
 
@@ -21,12 +22,11 @@ from pykbroker.workbench.sql.types import can_be_struct
 _MAX_DEPTH: Final = 16
 _LONG_INTEGER: Final = r"(^|[\[:,])-?\d{16,}($|[\]},])"  # a double may not hold it
 _HUGE_INTEGER: Final = r"(^|[\[:,])-?(9\d{18}|\d{20,})($|[\]},])"  # a BIGINT may not hold it
-_DISTINCT_NAMES: Final = "map_keys(histogram(json_keys(fields)))"  # list(DISTINCT) would first keep all in memory
 _NAMES: Final = {"UBIGINT": "BIGINT", "HUGEINT": "BIGINT"}
 
 
 class Survey(NamedTuple):
-    """`names` has all fields, those of the fullest objects first. `structures` has the fields that were asked for."""
+    """`names` has all fields, those of the most common objects first. `structures` has the wanted ones."""
 
     names: list[str]
     structures: dict[str, Any]
@@ -42,12 +42,25 @@ def survey(file: DuckDBPyRelation, wanted: list[str]) -> Survey | None:
     """Reads all objects. Returns None if one is invalid, or repeats a name."""
     values = file.project(ColumnExpression("fields"), *[extracted(wanted).alias("v")] if wanted else ())
     cells = [f"v[{number + 1}]" for number in range(len(wanted))]
-    checks = (f"json_group_structure({cell}), bool_or(regexp_matches({cell}, '\\d{{16}}'))" for cell in cells)
+    # DuckDB finds the structure that fits all items of a list, which needs only one row of each shape.
+    shape = ["json_keys(fields)", *(f"json_structure({cell}), {_has_long_number(cell)}" for cell in cells)]
+    kept = "json_keys(fields) as names, count(*) as n" + ", any_value(v) as v" * bool(wanted)
+    shapes = values.aggregate(kept, ", ".join(shape))
+    checks = (
+        f"json_structure(to_json(list({cell} order by n desc, json_structure({cell}))))->0, "
+        f"bool_or({_has_long_number(cell)})"
+        for cell in cells
+    )
     try:
-        ((lists, *found),) = values.aggregate(", ".join([_DISTINCT_NAMES, *checks])).fetchall()
-    except InvalidInputException:
+        ((counts, *found),) = shapes.aggregate(", ".join(["list((n, names))", *checks])).fetchall()
+    except InvalidInputException as error:
+        if "Malformed JSON" not in str(error):
+            raise
         return None
-    lists = sorted(filter(None, lists or ()), key=lambda names: (-len(names), names))
+    totals = Counter[tuple[str, ...]]()
+    for count, names in counts or ():
+        totals[tuple(names or ())] += count
+    lists = sorted(totals, key=lambda names: (-totals[names], names))
     if any(len(set(names)) < len(names) for names in lists):
         return None
     structures = {}
@@ -59,6 +72,10 @@ def survey(file: DuckDBPyRelation, wanted: list[str]) -> Survey | None:
                 structure = _widened(structure, json.loads(value))
         structures[name] = structure
     return Survey(list(dict.fromkeys(chain.from_iterable(lists))), structures)
+
+
+def _has_long_number(cell: str) -> str:
+    return f"regexp_matches({cell}, '\\d{{16}}')"
 
 
 def _usable(structure: Any, depth: int) -> Any:

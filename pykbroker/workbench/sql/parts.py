@@ -99,7 +99,7 @@ class Part:
 
     def identity(self, key: bytes, headers: Headers) -> Hashable:
         """Returns what makes two keys the same. A new version of a key's schema changes the id in its bytes."""
-        if key >= b"\2" or (plain := self.noted(key, headers)) is None:
+        if (key >= b"\2" and not headers) or (plain := self.noted(key, headers)) is None:
             return key
         if plain is key and (frame := frame_of(key, headers, is_key=True)) and frame.key in self._names:
             return self._names[frame.key], frame.payload

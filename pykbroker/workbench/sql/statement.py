@@ -41,7 +41,7 @@ class Statement:
         self._references: set[tuple[str, ...]] = set()
         self._values: set[str] = set()  # the last word of each reference, which is a whole row if it is an alias
         if len(tree.get("statements", ())) != 1:
-            raise QueryError("the query must be one SELECT")
+            raise QueryError("the query must be one SELECT. A PIVOT is one only if it lists its values with IN")
         pending: list[tuple[Any, frozenset[str]]] = [(tree["statements"], frozenset())]
         while pending:
             node, ctes = pending.pop()
@@ -62,10 +62,13 @@ class Statement:
         self._folded = {topic: self._names_for(topic) for topic, _ in self.tables}
 
     def _names_for(self, topic: str) -> set[str]:
-        """Leaves out a name such as `p.id` if `p` is another topic. Its first word may also be a struct of this one."""
+        """Leaves out a name such as `p.id` if `p` is another topic. `p` may also be a struct of this one.
+
+        With `*`, a subquery may pass this topic's fields on under any name.
+        """
         names: set[str] = set()
         for reference in self._references:
-            is_other = topic not in self._aliases.get(reference[0].lower(), {topic})
+            is_other = not self.has_star and topic not in self._aliases.get(reference[0].lower(), {topic})
             names.update(map(str.lower, reference[:1] if is_other else reference))
         return names
 

@@ -217,6 +217,11 @@ def test_json_gets_the_types_of_all_records_and_not_of_a_sample(kit, rows):
     assert rows(query) == [{"p": 19.99, "d": "01-02-2026", "l": 1, "t": "VARCHAR"}]
 
 
+def test_the_most_common_objects_order_and_name_the_columns(kit, rows):
+    topic = write(kit, [b'{"a":0,"userID":3}', b'{"userId":1,"a":0}', b'{"userId":2,"a":0}'])
+    assert list(rows(f"select * from {topic} limit 1")[0])[:3] == ["userId", "a", "userID_2"]
+
+
 def test_a_topic_without_objects_has_only_its_text(kit, cli, rows):
     topic = write(kit, [b"a\nb", b"007", b"[1]", b"{", b"", b"x" * 900_000])
     assert [row["v"] for row in rows(f"select _value[:5] v from {topic}")] == ["a\nb", "007", "[1]", "{", "", "xxxxx"]

@@ -16,6 +16,7 @@ from pykbroker.workbench.generating.draws import (
     Ruled,
     constant,
     converted,
+    for_items,
     objects,
 )
 from pykbroker.workbench.schemas.avro.encoder import encode
@@ -97,7 +98,7 @@ class _Walk:
         if isinstance(node, Collection):
             if ruled and node.kind == "map":
                 return self._object(dict.fromkeys(ruled, node.item), ruled, (*outer, node))
-            if not is_wanted or not (item := self.draw(node.item, name, ruled, (*outer, node))):
+            if not is_wanted or not (item := self.draw(node.item, name, for_items(ruled), (*outer, node))):
                 return None if ruled else constant([] if node.kind == "array" else {})
             if node.kind == "array":
                 return self._draws.lists(item, len(outer))
@@ -107,8 +108,9 @@ class _Walk:
     def _object(self, fields: dict[str, Node], ruled: Mapping[str, Ruled], outer: tuple[Node, ...]) -> Draw | None:
         members = {}
         for name, node in fields.items():
-            if (draw := self.draw(node, name, ruled.get(name), outer)) is None:
-                return None
+            with self._draws.within(name):
+                if (draw := self.draw(node, name, ruled.get(name), outer)) is None:
+                    return None
             members[name] = draw
         return objects(members)
 

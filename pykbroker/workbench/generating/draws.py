@@ -3,7 +3,8 @@
 Each draw has its own random numbers, so the values do not depend on how many are drawn at a time.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
 from itertools import islice
 from random import Random
@@ -14,6 +15,7 @@ type Draw = Callable[[Sequence[int]], list[Any]]
 # The rules at and below a part of a value. An empty mapping asks only that the part is not null.
 type Ruled = Draw | Mapping[str, Ruled] | None
 
+ITEM: Final = ""  # the step from a list to its items, if they have a rule
 MAX_DEPTH: Final = 6  # optional parts are left out below this depth, or after this many parts
 MAX_PARTS: Final = 2000
 SMALL: Final = 1000  # the largest integer
@@ -32,7 +34,18 @@ class Draws:
 
     def __init__(self, seed: int, times: Draw) -> None:
         self.times = times
-        self._seeds = Random(seed)
+        self._path, self._seeds = str(seed), Random(seed)
+
+    @contextmanager
+    def within(self, name: str) -> Iterator[None]:
+        """Seeds the draws of a field by its path, so that other fields and their order do not change its values."""
+        outer = self._path, self._seeds
+        self._path += f".{name}"
+        self._seeds = Random(self._path)
+        try:
+            yield
+        finally:
+            self._path, self._seeds = outer
 
     def random(self) -> Random:
         return Random(self._seeds.getrandbits(64))
@@ -126,6 +139,11 @@ def objects(members: Mapping[str, Draw]) -> Draw:
     if not members:
         return constant({})
     return lambda numbers: [dict(zip(names, row)) for row in zip(*[draw(numbers) for draw in draws])]  # noqa: B905
+
+
+def for_items(ruled: Ruled) -> Ruled:
+    """Returns the rules for the items of a list that has no rule itself."""
+    return ruled.get(ITEM, ruled) if isinstance(ruled, Mapping) else ruled
 
 
 def only_rules(ruled: Mapping[str, Ruled]) -> Draw:

@@ -7,6 +7,7 @@ from pykbroker.text import json_text, words
 from pykbroker.text.near_names import closest
 from pykbroker.workbench.generating.draws import moment_text
 from pykbroker.workbench.generating.rule_values import Form
+from pykbroker.workbench.generating.rules import Constant, Rule, parts_of
 from pykbroker.workbench.schemas.base import JSON
 from pykbroker.workbench.schemas.columns import ABSENT, Column, Columns
 from pykbroker.workbench.serde.cells.column import TIMES, ColumnReader
@@ -47,6 +48,16 @@ def fields_in(column: Column, name: str) -> Columns:
     return inners[0]._replace(fields=fields) if inners else _UNDECLARED
 
 
+def item_for(rule: Rule, column: Column) -> Column | None:
+    """Returns the items of a list, if the rule is for them, because it has no lists of its own."""
+    kinds = [each for each in column.types if each.kind != "null"]
+    if [each.kind for each in kinds] != ["array"] or rule == Constant("null", "null"):
+        return None
+    if any(isinstance(part, Constant) and part.text.startswith("[") for part in parts_of(rule)):
+        return None
+    return kinds[0].inner().whole if kinds[0].inner else Column(())
+
+
 def form_of(name: str, column: Column, encoder: Encoder, front_end: FrontEnd) -> Form:
     options = ReadOptions(decimal=".", front_end=front_end.without_options)
     reader = ColumnReader(name, name, column, options, Evidence(is_point_usual=True))
@@ -75,6 +86,8 @@ def form_of(name: str, column: Column, encoder: Encoder, front_end: FrontEnd) ->
 
 def _time(column: Column, cell: Any, milliseconds: int) -> Any:
     """Returns as much of a time as the field holds. A plain number gets the milliseconds, like Kafka's timestamps."""
+    if nanos := next((each.nanos for each in column.types if each.nanos), 0):
+        return cell(str(milliseconds * 1_000_000 // nanos))
     text = moment_text(milliseconds)
     local = text.removesuffix("+00:00")
     day, _, clock = local.partition("T")

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from pykbroker.text import json_text, words
 from pykbroker.text.near_names import closest
 from pykbroker.workbench.generating import rule_values
-from pykbroker.workbench.generating.draws import Draw, Draws
+from pykbroker.workbench.generating.draws import ITEM, Draw, Draws
 from pykbroker.workbench.generating.rules import Keys, Rule, parse, parts_of
 from pykbroker.workbench.loading.content import Rows
 from pykbroker.workbench.schemas.base import AVRO, JSON, PROTOBUF, DataError
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 DEFAULT_COUNT: Final = 10
 MAX_SEED: Final = 2**31 - 1
 _BLOCK_RECORDS: Final = 200
-_ATTEMPTS: Final = 100  # to draw a record that fits the constraints of its schema
+_ATTEMPTS: Final = 300  # to draw a record that fits the constraints of its schema
 _MAX_NAME_DEPTH: Final = 20
 _FORMATS: Final = {AVRO: "avro", PROTOBUF: "protobuf", JSON: "json_schema"}
 
@@ -153,7 +153,7 @@ def _parsed(rules: Mapping[str, str]) -> dict[str, Rule]:
         with _naming(name):
             steps = name.split(".")
             if not all(steps) or len(steps) > _MAX_NAME_DEPTH or "[" in name:
-                raise ValueError("that is no field. A nested one is written address.city, also within a list")
+                raise ValueError("that is no field. A nested one is written address.city, also within a schema's list")
             if outer := next((own for at in range(len(steps)) if (own := ".".join(steps[:at])) in rules), None):
                 raise ValueError(f"{words.name(outer)} has a rule too")
             parsed[name] = parse(text)
@@ -199,7 +199,7 @@ class _JsonRows:
         tree: dict[str, Any] = {}
         for name, rule in rules.items():
             with _naming(name):
-                _put(tree, name.split("."), _named(name, values.of(rule, rule_values.JSON).draw))
+                _put(tree, name.split("."), _named(name, values.of_field(name, rule, rule_values.JSON).draw))
         self._draw = {name: _json_draw(own) for name, own in tree.items()}
         self._template, self._key = _template(tree), key
         if key:
@@ -251,7 +251,9 @@ class _SchemaRows:
         for name, rule in rules.items():
             with _naming(name):
                 path, column = fields.find(columns, name)
-                draw, samples[name] = values.of(rule, fields.form_of(name, column, encoder, front_end))
+                if item := fields.item_for(rule, column):
+                    path, column = [*path, ITEM], item
+                draw, samples[name] = values.of_field(name, rule, fields.form_of(name, column, encoder, front_end))
             _put(tree, path, self._fixable(name, _named(name, draw)))
         self._is_plain_key = False
         if recipe.key:

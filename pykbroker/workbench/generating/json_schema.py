@@ -20,6 +20,7 @@ from pykbroker.workbench.generating.draws import (
     Ruled,
     constant,
     converted,
+    for_items,
     moment_text,
     objects,
 )
@@ -59,7 +60,6 @@ class _Walk:
             return None
         self._parts += 1
         kept: list[Draw] = []
-        doubtful: list[Draw] = []
         may_be_null = False
         for merged in islice(Maker().combinations(nodes), _MAX_ALTERNATIVES) if ruled or self._has_room(outer) else ():
             declared = {kind for node in merged for kind in node.types()}
@@ -67,17 +67,20 @@ class _Walk:
                 if kind == "null":
                     may_be_null |= ruled is None and self._fits(nodes, None)
                     continue
+                rejected = []
                 for draw in self._proposals(kind, merged, name, ruled or {}, (*outer, frozenset(nodes))):
-                    doubtful.append(draw)
                     if fitting := [value for value in draw(_SAMPLES) if self._fits(nodes, value)]:
                         is_safe = ruled or len(fitting) == len(_SAMPLES)
                         kept.append(draw if is_safe else self._checked(draw, nodes, fitting[0]))
                         break
+                    rejected.append(draw)
+                else:  # a rare value of a rule may need this alternative, and a record that does not fit is drawn again
+                    kept += rejected[:1] if ruled else []
         if kept:
             draw = self._draws.one_of(kept)
             return self._draws.sometimes_null(draw) if may_be_null and outer else draw
-        if ruled:  # the check of the rules says why their values do not fit
-            return next(iter(doubtful), None)
+        if ruled:
+            return None
         with suppress(NoExample, TooComplex):
             return next(map(constant, Maker().values(nodes, outer)), None)
         return None
@@ -122,8 +125,9 @@ class _Walk:
         members = {}
         for name in declared | required if self._has_room(outer) else required:
             children = [child for node in nodes for child in node.for_property(name, Budget(MIN_VALIDATION_STEPS))]
-            if draw := self.draw(children, name, ruled.get(name), outer):
-                members[name] = draw
+            with self._draws.within(name):
+                if draw := self.draw(children, name, ruled.get(name), outer):
+                    members[name] = draw
         yield objects(members)
         yield objects({name: draw for name, draw in members.items() if name in required})
 
@@ -131,7 +135,8 @@ class _Walk:
         self, nodes: list[Node], facts: dict[str, Any], name: str, ruled: Mapping[str, Ruled], outer: _Path
     ) -> Iterator[Draw]:
         def item(index: int) -> Draw | None:
-            return self.draw([child for node in nodes if (child := node.for_item(index))], name, ruled or None, outer)
+            children = [child for node in nodes if (child := node.for_item(index))]
+            return self.draw(children, name, for_items(ruled) or None, outer)
 
         if length := max((len(node.lists.get("prefixItems", ())) for node in nodes), default=0):  # a tuple
             if items := list(takewhile(bool, map(item, range(length)))):

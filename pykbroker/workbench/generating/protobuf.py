@@ -12,6 +12,7 @@ from pykbroker.workbench.generating.draws import (
     Ruled,
     constant,
     converted,
+    for_items,
     moment_of,
     moment_text,
     objects,
@@ -49,11 +50,12 @@ class _Walk:
         for field in message.fields:
             if field.oneof and field.name not in ruled and any(other.name in ruled for other in field.oneof.fields):
                 continue
-            if draw := self._field(field, ruled.get(field.name), outer):
-                is_optional = field.has_presence and not (field.is_required or field.oneof or field.name in ruled)
-                members[field.name] = self._draws.sometimes_null(draw) if is_optional else draw
-            elif field.is_required:
-                return None
+            with self._draws.within(field.name):
+                if draw := self._field(field, ruled.get(field.name), outer):
+                    is_optional = field.has_presence and not (field.is_required or field.oneof or field.name in ruled)
+                    members[field.name] = self._draws.sometimes_null(draw) if is_optional else draw
+                elif field.is_required:
+                    return None
         alternatives = [[field.name for field in oneof.fields if field.name in members] for oneof in message.oneofs]
         parts = [
             self._draws.one_of([objects({name: members.pop(name)}) for name in names])
@@ -76,10 +78,12 @@ class _Walk:
                 return objects({name: draw for name, draw in members.items() if draw})
             item = self._item(value, field.name, None, outer)
             return item and self._draws.maps(self._scalar(key, "key"), item, len(outer))
-        item = self._item(field, field.name, ruled, outer)
+        item = self._item(field, field.name, for_items(ruled), outer)
         return self._draws.lists(item, len(outer)) if item and field.is_repeated else item
 
     def _item(self, field: Field, name: str, ruled: Ruled, outer: tuple[Message, ...]) -> Draw | None:
+        if callable(ruled):
+            return ruled
         if isinstance(field.target, Message):
             return self.message(field.target, name, ruled, outer)
         return self._scalar(field, name)

@@ -1,7 +1,7 @@
 """Draws the values of a rule. A rule makes texts, and a Form turns them into JSON or into the value of a field."""
 
 from collections.abc import Callable, Sequence
-from datetime import date, time
+from datetime import UTC, date, datetime, time
 from decimal import Decimal
 from functools import lru_cache
 from json.encoder import encode_basestring
@@ -48,6 +48,8 @@ class Form(NamedTuple):
 
     def of(self, value: Any) -> Any:
         """Converts a key, or a value of Faker."""
+        if isinstance(value, datetime):
+            return self.time(round(value.replace(tzinfo=value.tzinfo or UTC).timestamp() * 1000))
         if isinstance(value, str | date | time):
             return self.text(value if isinstance(value, str) else value.isoformat())
         if isinstance(value, Decimal):
@@ -55,7 +57,7 @@ class Form(NamedTuple):
         kinds = {bool: self.boolean, int: self.integer, float: self.real, type(None): self.null}
         try:
             return kinds.get(type(value), self.nested)(json_text.dumps(value).decode())
-        except TypeError:
+        except TypeError, UnicodeDecodeError:
             raise ValueError("its values are not text, numbers or JSON") from None
 
 
@@ -76,8 +78,12 @@ class RuleValues:
     def __init__(self, draws: Draws, numbers: Sequence[int], keys_of: Callable[[str], list[Any]]) -> None:
         self._draws, self._numbers, self._keys_of = draws, numbers, keys_of
 
-    def of(self, rule: Rule, form: Form) -> Values:
+    def of_field(self, name: str, rule: Rule, form: Form) -> Values:
         """Raises ValueError."""
+        with self._draws.within(f"{name}="):
+            return self._of(rule, form)
+
+    def _of(self, rule: Rule, form: Form) -> Values:
         draws = self._draws
         match rule:
             case Constant(text, kind):
@@ -92,16 +98,16 @@ class RuleValues:
                 return self._between(*ends, lambda day: form.text(date.fromordinal(day).isoformat()))
             case Choice(options, weights):
                 is_mixed = len(set(map(_kind, options)) - {"null"}) > 1
-                inner = [self.of(option, form.for_text() if is_mixed else form) for option in options]
+                inner = [self._of(option, form.for_text() if is_mixed else form) for option in options]
                 samples = [sample for each in inner for sample in each.samples]
                 if all(isinstance(option, Constant) for option in options):
                     return Values(draws.choice(samples, weights), samples)
                 return Values(draws.one_of([each.draw for each in inner], weights), samples)
             case Template(parts):
-                return _joined([self.of(part, _TEXT) for part in parts], form.text)
+                return _joined([self._of(part, _TEXT) for part in parts], form.text)
             case Keys(topic):
                 if not (keys := self._keys_of(topic)):
-                    raise ValueError(f"{words.name(topic)} has no keys. Fill it first, with records that have keys")
+                    raise ValueError(f"{words.name(topic)} has no keys to draw from")
                 return Values(converted(draws.choice(keys), form.of), list(map(form.of, keys[:_CHECKED_KEYS])))
         return self._placeholder(rule.name, form)
 
@@ -137,7 +143,8 @@ class RuleValues:
         known = {own for provider in fake.get_providers() for own in dir(provider) if not own.startswith("_")}
         known = {own for own in known if callable(getattr(fake, own, None))}
         if name not in known:
-            near = most_similar(name.lower(), [*_OWN_PLACEHOLDERS, *sorted(known)])
+            longer = min((own for own in sorted(known) if own.startswith(name.lower())), key=len, default=None)
+            near = longer or most_similar(name.lower(), [*_OWN_PLACEHOLDERS, *sorted(known)])
             raise ValueError(f"there is no placeholder {{{name}}}" + (f"; did you mean {{{near}}}?" if near else ""))
         make = getattr(fake, name)
         try:

@@ -73,12 +73,18 @@ def parse(text: str) -> Rule:
         raise ValueError(f"a rule may have {MAX_RULE_LENGTH:,} characters")
     tokens = _tokens(text.strip())
     if any(token.startswith("{") for token in tokens):  # the rest is text, as in `{last_name}, {first_name}`
-        if any(token == "," and after[0] != " " for token, after in pairwise(tokens)):
+        if any(token == "," and (after[0] != " " or after.strip() == "null") for token, after in pairwise(tokens)):
             raise ValueError(
                 "a comma beside braces may be a choice or text. Put a choice in braces, as in {{email},null}, or "
                 'write the comma as {","}'
             )
-        return _template(tokens)
+        rule = _template(tokens)
+        if isinstance(rule, Choice) and text.count("{") == 1:  # the braces are needless, so they may mean placeholders
+            raise ValueError(
+                "a choice of words needs no braces. Each placeholder in a choice needs its own, as in "
+                "{{email}*9,null}, and takes no arguments"
+            )
+        return rule
     return _choice(tokens)
 
 
@@ -125,6 +131,11 @@ def _single(text: str, *, is_alone: bool) -> Rule:
         return Constant(text[1:-1].replace('""', '"'))
     if not text:
         raise ValueError(f'{"it" if is_alone else "a choice"} is empty. Write "" for an empty text, or null')
+    if not is_alone and (text.count("(") != text.count(")") or text.count("[") != text.count("]")):
+        raise ValueError(
+            "a comma splits its brackets. A list needs a schema, and a placeholder takes no arguments. Put literal "
+            "text in double quotes"
+        )
     if is_alone and (ranged := _range(text)):
         return ranged
     if text.startswith("keys:"):
@@ -163,8 +174,9 @@ def _template(tokens: list[str]) -> Rule:
             parts.append(Placeholder(inner) if is_name else _in_braces(inner))
         elif ".." in token:
             raise ValueError(
-                "a range is two numbers or two dates, as in 1..5, 0.50..9.99 or 2026-01-01..2026-12-31. Within text "
-                "or a choice it needs braces. Put literal dots in double quotes"
+                "a range is two numbers or two dates, as in 1..5, 0.50..9.99 or 2026-01-01..2026-12-31, without "
+                "leading zeros or times. Elsewhere it needs braces, as in c-{1..5} or {{1..5},null}. Put literal dots "
+                "in double quotes"
             )
         elif "*" in token:
             raise ValueError("* gives one of several choices a weight, as in a*9,b. Put a literal * in double quotes")

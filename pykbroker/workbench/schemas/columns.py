@@ -22,7 +22,7 @@ class CellType(NamedTuple):
     of an enum. `adapt` turns the value of the cell into the form for encode(), and raises DataError if it does not fit.
     `scale` is the number of digits after the point that a decimal can hold, if that is limited. `inner` returns the
     fields of an object, or the item of an array as its whole value. `labels` select the type in a value such as
-    {"long": 1}.
+    {"long": 1}. An integer that Kafka Connect marks as a date or a timestamp has the `nanos` in one of its units.
     """
 
     kind: Kind
@@ -32,6 +32,7 @@ class CellType(NamedTuple):
     scale: int | None = None
     inner: "Callable[[], Columns] | None" = None
     labels: Collection[str] = ()
+    nanos: int = 0
 
 
 class Column(NamedTuple):

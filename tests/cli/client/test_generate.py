@@ -87,6 +87,10 @@ def test_a_rule_gives_exactly_its_values(cli, rule, values):
     ("arguments", "message"),
     [
         ("x=a..z", "the rule for x: a range is two numbers or two dates"),
+        ("x={email*9,null}", "Each placeholder in a choice needs its own"),
+        ("x=a{random_int(1,5)}", "a comma splits its brackets"),
+        ("x=[a,b]", "a comma splits its brackets"),
+        ("x={phone}", "did you mean {phone_number}?"),
         ("x=5..1", "the rule for x: the range ends before it starts"),
         ("x=2026-02-30..2026-03-01", "the rule for x: day"),
         ("x={emial}", "the rule for x: there is no placeholder {emial}; did you mean {email}?"),
@@ -106,7 +110,7 @@ def test_a_rule_gives_exactly_its_values(cli, rule, values):
     ],
 )
 def test_a_rule_that_cannot_work_is_rejected_before_the_topic_is_created(kit, cli, topic, arguments, message):
-    is_usage = re.search(r"x=(a\.\.|5|2026|c-)", arguments)
+    is_usage = re.search(r"x=(a\.\.|5|2026|c-|.*,)", arguments)
     assert message in " ".join(cli(topic, *arguments.split(), code=2 if is_usage else 1).err.split())
     assert not {topic, "missing"} & set(kit.topics())
 
@@ -187,6 +191,61 @@ def test_keys_join_except_deleted_ones(kit, cli, topic, rule, options):
     kit.produce(source, None, key=deleted)
     cli(topic, f"customer=keys:{source}", "-n", "60", "--seed", "1", "--key", "customer", *options)
     assert {record.key for record in kit.records(topic)} == set(kept)
+
+
+@pytest.mark.parametrize("rule", ["{n}", '{n}{""}'])
+def test_a_key_without_a_type_is_drawn_as_its_record_has_it(kit, cli, topic, rule):
+    cli(source := kit.create_topic(), f"id={rule}", "-n", "1", "--key", "id")
+    cli(topic, f"id=keys:{source}", "-n", "1")
+    assert kit.records(topic)[0].json == kit.records(source)[0].json
+
+
+def test_other_fields_and_their_order_do_not_change_a_field(kit, cli):
+    def ids(*names, rules=()):
+        fields = [{"name": name, "type": ["null", "long"]} for name in names]
+        kit.register_schema(subject := "-".join(names), {"type": "record", "name": "R", "fields": fields})
+        lines = cli("t", "--schema", subject, *rules, "--seed", "1", "--dry-run").out.splitlines()
+        return [json.loads(line)["id"] for line in lines]
+
+    assert ids("id", "a") == ids("b", "a", "id")
+    assert ids("id", "a", rules=["id=1..99", "a=1..9"]) == ids("b", "a", "id", rules=["a=1..9", "id=1..99"])
+
+
+def test_rules_fill_items_and_times_in_the_unit_of_their_field(kit, cli):
+    types = {
+        "tags": ["null", {"type": "array", "items": "string"}],
+        "micros": {"type": "long", "connect.name": "io.debezium.time.MicroTimestamp"},
+        "millis": {"type": "long", "logicalType": "timestamp-millis"},
+        "plain": "long",
+    }
+    fields = [{"name": name, "type": own} for name, own in types.items()]
+    kit.register_schema("units", {"type": "record", "name": "R", "fields": fields})
+    rules = "tags=a,b", "micros={now}", "plain={now}", "millis={date_time_this_year}"
+    rows = list(map(json.loads, cli("t", "--schema", "units", *rules, "--seed", "1", "--dry-run").out.splitlines()))
+    assert {tag for row in rows for tag in row["tags"]} == {"a", "b"}
+    assert {row["micros"] / row["plain"] for row in rows} == {1000}
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        'syntax = "proto3"; message M { repeated int32 n = 1; }',
+        '{"properties": {"n": {"type": "array", "items": {"type": "integer"}}}}',
+    ],
+)
+def test_a_rule_fills_the_items_of_a_list_in_the_other_formats(kit, cli, topic, text):
+    kit.register_schema(topic, text)
+    lines = cli("t", "--schema", topic, "n=7..8", "--seed", "1", "--dry-run").out.splitlines()
+    assert {item for line in lines for item in json.loads(line)["n"]} == {7, 8}
+
+
+def test_a_rare_choice_may_select_an_alternative_of_a_json_schema(kit, cli):
+    options = [{"properties": {"kind": {"const": kind}, kind: {"type": "integer"}}} for kind in ("card", "bank")]
+    kit.register_schema("payment", {"oneOf": options}, schema_type="JSON")
+    lines = cli(
+        "t", "--schema", "payment", "kind=card*99,bank", "-n", "600", "--seed", "1", "--dry-run"
+    ).out.splitlines()
+    assert {tuple(json.loads(line)) for line in lines} == {("kind", "card"), ("kind", "bank")}
 
 
 def test_a_projects_schemas_types_and_partitioner_apply(cli, tmp_path):

@@ -8,7 +8,9 @@ from pykbroker.workbench.schemas.avro import encoder
 from pykbroker.workbench.schemas.avro.logical import family
 from pykbroker.workbench.schemas.avro.model import NO_DEFAULT, Collection, Enum, Named, Node, RecordSchema, Union
 from pykbroker.workbench.schemas.avro.scalars import Form, ScalarEncoder, mismatch, scalar_encoder
+from pykbroker.workbench.schemas.avro.typed_decoder import time_of
 from pykbroker.workbench.schemas.columns import ABSENT, INVALID, CellType, Column, Columns, Kind, plain_name
+from pykbroker.workbench.schemas.typed import TimeKind
 
 # The kind of cell for each type or logical type. A union prefers the earlier ones.
 _KINDS: Final[dict[str, Kind]] = {
@@ -75,7 +77,9 @@ def _cell_type(node: Node, *, is_choice: bool, must_be_exact: bool) -> CellType:
     scale = node.logical.scale if node.logical and kind == "decimal" else None
     inner = node.item if isinstance(node, Collection) and kind == "array" else node
     symbols = node.positions if isinstance(node, Enum) else ()
-    return CellType(kind, unit, symbols, adapt, scale, partial(columns, inner, ()))
+    time = time_of(node) if kind == "integer" else None
+    nanos = time[1] if time and time[0] is not TimeKind.CLOCK else 0
+    return CellType(kind, unit, symbols, adapt, scale, partial(columns, inner, ()), nanos=nanos)
 
 
 def _if_it_fits(branch: Node, encode_scalar: ScalarEncoder | None, must_be_exact: bool, value: Any) -> Any:

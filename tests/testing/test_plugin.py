@@ -211,7 +211,7 @@ def test_kafka_versions_names_the_private_part_that_it_misses(run) -> None:
         def pytest_generate_tests(metafunc): del metafunc._arg2fixturedefs
         def test_one(): pass
         """,
-        *("--kafka-versions", "3.9", "-p", "no:asyncio"),
+        *("--kafka-versions", "3.9", "-p", "no:asyncio", "-p", "no:faker"),
     )
     result.assert_outcomes(errors=1)
     result.stdout.fnmatch_lines(["*--kafka-versions needs Metafunc._arg2fixturedefs, a private part *"])

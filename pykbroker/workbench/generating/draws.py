@@ -3,6 +3,7 @@
 Each draw has its own random numbers, so the values do not depend on how many are drawn at a time.
 """
 
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
@@ -35,13 +36,15 @@ class Draws:
     def __init__(self, seed: int, times: Draw) -> None:
         self.times = times
         self._path, self._seeds = str(seed), Random(seed)
+        self._visits = Counter[str]()
 
     @contextmanager
     def within(self, name: str) -> Iterator[None]:
         """Seeds the draws of a field by its path, so that other fields and their order do not change its values."""
         outer = self._path, self._seeds
         self._path += f".{name}"
-        self._seeds = Random(self._path)
+        self._visits[self._path] += 1  # the branches of a union may have fields of the same name
+        self._seeds = Random(f"{self._path} {self._visits[self._path]}")
         try:
             yield
         finally:

@@ -7,7 +7,6 @@ from pykbroker.text import json_text, words
 from pykbroker.text.near_names import closest
 from pykbroker.workbench.generating.draws import moment_text
 from pykbroker.workbench.generating.rule_values import Form
-from pykbroker.workbench.generating.rules import Constant, Rule, parts_of
 from pykbroker.workbench.schemas.base import JSON
 from pykbroker.workbench.schemas.columns import ABSENT, Column, Columns
 from pykbroker.workbench.serde.cells.column import TIMES, ColumnReader
@@ -48,12 +47,10 @@ def fields_in(column: Column, name: str) -> Columns:
     return inners[0]._replace(fields=fields) if inners else _UNDECLARED
 
 
-def item_for(rule: Rule, column: Column) -> Column | None:
-    """Returns the items of a list, if the rule is for them, because it has no lists of its own."""
+def item_of(column: Column) -> Column | None:
+    """Returns the types of the items, if the field can only be a list or null."""
     kinds = [each for each in column.types if each.kind != "null"]
-    if [each.kind for each in kinds] != ["array"] or rule == Constant("null", "null"):
-        return None
-    if any(isinstance(part, Constant) and part.text.startswith("[") for part in parts_of(rule)):
+    if [each.kind for each in kinds] != ["array"]:
         return None
     return kinds[0].inner().whole if kinds[0].inner else Column(())
 

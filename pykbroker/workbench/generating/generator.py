@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import cache
 from importlib import import_module
-from itertools import batched, chain, count, repeat
+from itertools import batched, chain, count, cycle, islice, repeat
 from json.encoder import encode_basestring
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -241,7 +241,7 @@ class _SchemaRows:
         from pykbroker.workbench.generating import fields
 
         self._encoder, self._key = encoder, recipe.key
-        self._fixed: dict[str, Any] = {}  # the value that a rule must give while it is checked
+        self._fixed: dict[str, list[Any]] = {}  # the values that a rule must give in turn while it is checked
         names = [name.partition(".")[0] for name in (*rules, *filter(None, [recipe.key]))]
         columns = encoder.schema.columns(names, message=encoder.message)
         if columns.whole.has("array") and not columns.fields:
@@ -251,7 +251,7 @@ class _SchemaRows:
         for name, rule in rules.items():
             with _naming(name):
                 path, column = fields.find(columns, name)
-                if item := fields.item_for(rule, column):
+                if (item := fields.item_of(column)) and not values.gives_lists(name, rule):
                     path, column = [*path, ITEM], item
                 draw, samples[name] = values.of_field(name, rule, fields.form_of(name, column, encoder, front_end))
             _put(tree, path, self._fixable(name, _named(name, draw)))
@@ -262,18 +262,23 @@ class _SchemaRows:
             own = columns.fields.get(recipe.key)
             self._is_plain_key = bool(own and {each.kind for each in own.types} <= {"null", "integer", "text"})
         module = import_module(f"{__package__}.{_FORMATS[encoder.schema.TYPE]}")
+        self._fixed = {name: own for name, own in samples.items() if own}
         self._draw: Draw = module.draw_of(encoder.schema, encoder.message, tree or None, draws)
         self._encode_all = module.block_encoder(encoder) if encoder.schema.TYPE == AVRO else None
         if self._draw is None:
             wanted = f" that has {words.names(tree)}" if tree else ""
             raise ValueError(f"no value of {words.name(encoder.subject)}{wanted} was found")
         for name, own_samples in samples.items():
-            for self._fixed[name] in own_samples:
+            for sample in own_samples:
+                self._fixed = {name: [sample]}
                 self._fitting(recipe.first)
-            self._fixed.clear()
+        self._fixed = {}
 
     def _fixable(self, name: str, draw: Draw) -> Draw:
-        return lambda numbers: [self._fixed[name]] * len(numbers) if name in self._fixed else draw(numbers)
+        def fixable(numbers: Sequence[int]) -> list[Any]:
+            return list(islice(cycle(self._fixed[name]), len(numbers))) if name in self._fixed else draw(numbers)
+
+        return fixable
 
     def draw(self, numbers: Sequence[int]) -> tuple[list[bytes], Iterable[Any]]:
         rows = self._draw(numbers)

@@ -34,6 +34,7 @@ from pykbroker.workbench.schemas.json_schema.values import convert, exact, is_nu
 from pykbroker.workbench.schemas.json_schema.work import Budget, TooComplex
 
 _SAMPLES: Final = [1] * 8  # the record's number for each value that tests a draw
+_RULED_SAMPLES: Final = [1] * 40  # meanwhile a rule gives its choices in turn, so that a rare one finds its alternative
 _MAX_ALTERNATIVES: Final = 20
 _MAX_EXPONENT: Final = 30
 
@@ -60,6 +61,7 @@ class _Walk:
             return None
         self._parts += 1
         kept: list[Draw] = []
+        doubtful: list[Draw] = []
         may_be_null = False
         for merged in islice(Maker().combinations(nodes), _MAX_ALTERNATIVES) if ruled or self._has_room(outer) else ():
             declared = {kind for node in merged for kind in node.types()}
@@ -67,20 +69,19 @@ class _Walk:
                 if kind == "null":
                     may_be_null |= ruled is None and self._fits(nodes, None)
                     continue
-                rejected = []
                 for draw in self._proposals(kind, merged, name, ruled or {}, (*outer, frozenset(nodes))):
-                    if fitting := [value for value in draw(_SAMPLES) if self._fits(nodes, value)]:
+                    if fitting := [
+                        value for value in draw(_RULED_SAMPLES if ruled else _SAMPLES) if self._fits(nodes, value)
+                    ]:
                         is_safe = ruled or len(fitting) == len(_SAMPLES)
                         kept.append(draw if is_safe else self._checked(draw, nodes, fitting[0]))
                         break
-                    rejected.append(draw)
-                else:  # a rare value of a rule may need this alternative, and a record that does not fit is drawn again
-                    kept += rejected[:1] if ruled else []
+                    doubtful.append(draw)
         if kept:
             draw = self._draws.one_of(kept)
             return self._draws.sometimes_null(draw) if may_be_null and outer else draw
-        if ruled:
-            return None
+        if ruled:  # the check of the rules says why their values do not fit
+            return next(iter(doubtful), None)
         with suppress(NoExample, TooComplex):
             return next(map(constant, Maker().values(nodes, outer)), None)
         return None

@@ -83,6 +83,12 @@ class RuleValues:
         with self._draws.within(f"{name}="):
             return self._of(rule, form)
 
+    def gives_lists(self, name: str, rule: Rule) -> bool:
+        """Returns whether the rule is for a whole list, and not for its items. Raises ValueError."""
+        draw, samples = self.of_field(name, rule, JSON)
+        texts = {*samples, *draw([self._numbers[0]] * _CHECKED_KEYS)}
+        return texts == {"null"} or any(text.startswith(("[", '"[')) for text in texts)
+
     def _of(self, rule: Rule, form: Form) -> Values:
         draws = self._draws
         match rule:

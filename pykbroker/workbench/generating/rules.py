@@ -81,7 +81,7 @@ def parse(text: str) -> Rule:
         rule = _template(tokens)
         if isinstance(rule, Choice) and text.count("{") == 1:  # the braces are needless, so they may mean placeholders
             raise ValueError(
-                "a choice of words needs no braces. Each placeholder in a choice needs its own, as in "
+                "write a plain choice without braces. Each placeholder in a choice needs its own, as in "
                 "{{email}*9,null}, and takes no arguments"
             )
         return rule
@@ -133,8 +133,8 @@ def _single(text: str, *, is_alone: bool) -> Rule:
         raise ValueError(f'{"it" if is_alone else "a choice"} is empty. Write "" for an empty text, or null')
     if not is_alone and (text.count("(") != text.count(")") or text.count("[") != text.count("]")):
         raise ValueError(
-            "a comma splits its brackets. A list needs a schema, and a placeholder takes no arguments. Put literal "
-            "text in double quotes"
+            "a comma splits its brackets. A placeholder takes no arguments. Put literal text in double quotes, and "
+            'also the JSON for a list in a schema: "[1,2]"'
         )
     if is_alone and (ranged := _range(text)):
         return ranged

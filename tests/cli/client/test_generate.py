@@ -239,6 +239,20 @@ def test_a_rule_fills_the_items_of_a_list_in_the_other_formats(kit, cli, topic, 
     assert {item for line in lines for item in json.loads(line)["n"]} == {7, 8}
 
 
+def test_a_list_takes_a_whole_one_from_faker_and_branches_draw_their_own_values(kit, cli):
+    branches = [
+        {"type": "record", "name": name, "fields": [{"name": "id", "type": {"type": "string", "logicalType": "uuid"}}]}
+        for name in "AB"
+    ]
+    fields = [{"name": "event", "type": branches}, {"name": "tags", "type": {"type": "array", "items": "string"}}]
+    kit.register_schema("branches", {"type": "record", "name": "R", "fields": fields})
+    rows = list(
+        map(json.loads, cli("t", "--schema", "branches", "tags={words}", "--seed", "1", "--dry-run").out.splitlines())
+    )
+    assert all(tag.isalpha() for row in rows for tag in row["tags"])
+    assert len({row["event"].get("B", row["event"])["id"] for row in rows}) == 10
+
+
 def test_a_rare_choice_may_select_an_alternative_of_a_json_schema(kit, cli):
     options = [{"properties": {"kind": {"const": kind}, kind: {"type": "integer"}}} for kind in ("card", "bank")]
     kit.register_schema("payment", {"oneOf": options}, schema_type="JSON")

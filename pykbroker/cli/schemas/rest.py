@@ -106,6 +106,10 @@ class Client:
         except OSError as error:
             raise UsageError(str(error)) from None
 
+    @property
+    def url(self) -> str:
+        return str(self._location)
+
     def close(self) -> None:
         self._connection.close()
 

@@ -50,6 +50,24 @@ def read_project_service(path: str) -> Service | None:
         return _service(values["service"]) if values else None
 
 
+def read_schema_keys(file: Path) -> Project:
+    """Reads only the keys for schemas, because another release may have written the file. Raises ProjectError.
+
+    The folders of `proto_path` need not exist.
+    """
+    with _naming(file):
+        content, folder = document.parse(document.read_text(file)), file.parent
+        keys = {name: PROJECT_KEYS[name] for name in ("schemas", "subjects", "compatibility")}
+        keys["proto_path"] = PROJECT_KEYS["proto_path"]._replace(kind="list")
+        values = _table({name: content[name] for name in keys if name in content}, keys, (), folder)
+        included = [document.with_slashes(text, ("proto_path",)) for text in values.get("proto_path", ())]
+    return Project(file, None, values.get("schemas"), {}, {})._replace(
+        compatibility=values.get("compatibility", "").upper() or None,
+        proto_path=tuple(folder / os.path.expanduser(text) for text in included),
+        subjects=values.get("subjects", {}),
+    )
+
+
 def read_service(table: Mapping[str, Any], base: Service | None = None) -> Service:
     """Checks a declaration that is written in Python. Its keys override those of `base`. Raises ValueError."""
     merged = {**{name: getattr(base, name) for name in SERVICE_KEYS if base}, **table}

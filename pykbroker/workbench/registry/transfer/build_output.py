@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import NamedTuple, Self
 
 IGNORE_FILE = ".gitignore"
-_BUILD_FILES = {"target": ("pom.xml", "build.sbt"), "build": ("build.gradle", "build.gradle.kts")}
+BUILD_FILES = {"target": ("pom.xml", "build.sbt"), "build": ("build.gradle", "build.gradle.kts")}
 _TRAILING_SPACES = re.compile(r"(?<!\\) +$")
 _TOKEN = re.compile(
     r"(?P<folders>(?<=/)\*\*+/)|(?P<rest>(?<=/)\*\*+$)|(?P<name>\*+)|(?P<character>\?|\[[!^]?+.[^]]*])|\\?."
@@ -80,4 +80,4 @@ class BuildOutput(NamedTuple):
 
 
 def is_output_folder(path: Path) -> bool:
-    return any(os.path.isfile(path.with_name(name)) for name in _BUILD_FILES.get(path.name, ()))
+    return any(os.path.isfile(path.with_name(name)) for name in BUILD_FILES.get(path.name, ()))

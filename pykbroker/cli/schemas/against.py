@@ -1,0 +1,206 @@
+"""pykbroker schemas check --against: compares the schema files with those of git revisions, without a broker.
+
+Each side is read as `up` reads it, and is registered in a registry in memory. Each revision is compared on its own.
+"""
+
+import re
+from argparse import Namespace
+from collections.abc import Iterator
+from functools import cache, partial
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import NamedTuple
+
+from pykbroker.broker.config.errors import ConfigError
+from pykbroker.cli.client.screen import Failure, UsageError, warn
+from pykbroker.cli.common.output import as_json
+from pykbroker.cli.schemas import doubts
+from pykbroker.cli.schemas.include_folders import projects_of, read_as_project, schemas_of
+from pykbroker.cli.schemas.revision import Revision
+from pykbroker.text import words
+from pykbroker.text.escaping import one_line
+from pykbroker.workbench.project.location import FILE_NAME
+from pykbroker.workbench.project.model import Project
+from pykbroker.workbench.project.reader import read_schema_keys
+from pykbroker.workbench.registry import compatibility, settings, subjects
+from pykbroker.workbench.registry.errors import RegistryError
+from pykbroker.workbench.registry.records import Version
+from pykbroker.workbench.registry.state import DEFAULT_LEVEL, State
+from pykbroker.workbench.registry.transfer import files, registration
+from pykbroker.workbench.registry.transfer.build_output import BUILD_FILES
+from pykbroker.workbench.registry.transfer.calls import in_memory
+from pykbroker.workbench.registry.transfer.files import Entry, FileError
+from pykbroker.workbench.registry.transfer.folder import INDEX_NAME
+from pykbroker.workbench.registry.transfer.proto_path import ProtoPath
+from pykbroker.workbench.registry.transfer.responses import sentences
+from pykbroker.workbench.schemas.formats import TYPE_OF_SUFFIX
+
+_WANTED = {*TYPE_OF_SUFFIX, FILE_NAME, INDEX_NAME, *(name for names in BUILD_FILES.values() for name in names)}
+
+
+class _Side:
+    """The `chosen` schemas are those that the command names. The `others` are the rest of their project."""
+
+    def __init__(self, project: Project | None, chosen: list[Entry], others: list[Entry]) -> None:
+        self.project, self.chosen = project, chosen
+        self.paths = {entry.subject: entry.path for entry in chosen}
+        self.entries = chosen + [entry for entry in others if entry.subject not in self.paths]
+        self.level = (project and project.compatibility) or DEFAULT_LEVEL
+        self.state = State()
+        call = in_memory(self.state)
+        call("PUT", "/config", {"compatibility": "NONE"})
+        list(registration.register(call, self.entries, lambda _: None))
+
+    def whole(self, version: Version) -> set[object]:
+        """Returns the version and all that it imports, in the registry's spelling and without version numbers."""
+        waiting, parts = [version], set[object]()
+        for own in waiting:
+            if (part := (own.subject, own.content._replace(references=()))) not in parts:
+                parts.add(part)
+                for _, subject, number in own.content.references:
+                    target = self.state.find(subjects.within(own.context, subject), number, deleted=True)
+                    waiting += [target] if target else []
+        return parts
+
+
+class _Change(NamedTuple):
+    subject: str
+    file: str
+    change: str  # new, changed, unchanged or removed
+    problems: list[str] = []
+    changes_of_meaning: list[str] = []
+
+
+def run(options: Namespace) -> None:
+    try:
+        new = _working_side(options)
+        rejected = {subject for name in dict.fromkeys(options.against) for subject in _check(options, new, name)}
+    except (ConfigError, FileError, RegistryError) as error:
+        raise Failure(str(error)) from None
+    if rejected:
+        raise Failure(f"the registry would reject {words.count(len(rejected), 'schema')}")
+
+
+def _working_side(options: Namespace) -> _Side:
+    projects = projects_of(options.names)
+    if not options.names:
+        if not projects:
+            raise UsageError(f"there is no {FILE_NAME} here. Run this in a project, or name a schema file or a folder")
+        return _Side(projects[0], schemas_of(projects[0], options.proto_path, warn, is_strict=options.strict), [])
+    read = partial(files.read, list(map(Path, options.names)), cache(warn), options.subject, is_strict=options.strict)
+    chosen, schemas = read_as_project(options, options.names, read, is_strict=True)
+    pairs, paths = list(zip(projects, schemas, strict=True)), {entry.path for entry in chosen}
+    owners = [pair for pair in pairs if any(entry.path in paths for entry in pair[1])]
+    own_subjects = [entry.subject for entry in chosen if not entry.saved]
+    if len(owners) > 1 or len(set(own_subjects)) < len(own_subjects):
+        raise UsageError("the files belong to several projects, or two have the same subject. Check them separately")
+    project, others = (owners or pairs or [(None, [])])[-1]
+    return _Side(project, chosen, others)
+
+
+def _old_project(options: Namespace, project: Project, revision: Revision) -> Project:
+    """Returns the revision's keys for schemas. If it has none, the working tree's keys apply to its files."""
+    path = revision.locate(project.path)
+    old = read_schema_keys(path) if path else project
+    if not (path and (old.schemas or old.subjects)):
+        mapped = {subject: own for subject, file in project.subjects.items() if (own := revision.locate(file))}
+        folder = project.schemas and revision.locate(project.schemas)
+        old = old._replace(schemas=folder, subjects=mapped, proto_path=_include_folders(project.proto_path, revision))
+    else:
+        # A downloaded or external include folder is in no revision, so both sides share it.
+        shared = [folder for folder in project.proto_path if not revision.same_place(folder)]
+        own = [folder for folder in old.proto_path if folder.is_dir()]
+        old = old._replace(proto_path=(*own, *(shared if len(own) < len(old.proto_path) else ())))
+    if options.proto_path:
+        old = old._replace(proto_path=_include_folders(options.proto_path, revision))
+    return old._replace(schemas=old.schemas if old.schemas and _has_schemas(old.schemas) else None)
+
+
+def _include_folders(folders: tuple[Path, ...], revision: Revision) -> tuple[Path, ...]:
+    return tuple(revision.locate(Path(folder)) or Path(folder) for folder in folders)
+
+
+def _has_schemas(path: Path) -> bool:
+    return path.is_file() or any(ProtoPath().all_in(path))
+
+
+def _old_side(options: Namespace, new: _Side, revision: Revision) -> _Side:
+    project = new.project and _old_project(options, new.project, revision)
+    folders = project.proto_path if project else _include_folders(options.proto_path or (), revision)
+    chosen = others = schemas_of(project, (), is_absolute=True) if project else []
+    if options.names:
+        paths = [path for name in options.names if (path := revision.locate(Path(name))) and _has_schemas(path)]
+        search = ProtoPath(folders)
+        chosen = files.read(paths, lambda _: None, options.subject, search, is_strict=False, projects=[others])
+    imported = {subject for entry in chosen + others for subject in entry.references.values()}
+    for entry in chosen + others:
+        if entry.subject not in imported and not entry.path.resolve().is_relative_to(revision.copy):
+            raise FileError(entry.path, "it leads out of the repository, so git does not have its earlier content")
+    return _Side(project, chosen, others)
+
+
+def _check(options: Namespace, new: _Side, name: str) -> list[str]:
+    """Prints the comparison with one revision, and returns the incompatible subjects."""
+    start = new.project.path if new.project else Path(options.names[0]).resolve()
+    suffixes = {entry.path.suffix.lower() for entry in new.entries}
+    with TemporaryDirectory(prefix="pykbroker-") as folder:
+        revision = Revision(name, start if start.is_dir() else start.parent, Path(folder).resolve(), _WANTED | suffixes)
+        try:
+            old = _old_side(options, new, revision)
+        except (ConfigError, FileError) as error:
+            problem = words.ended(revision.shown(error))
+            raise UsageError(f"cannot read the schemas of {name}: {problem} Or give another revision") from None
+        changes = list(_changes(old, new, revision))
+        if not changes:
+            advice = f"Set `schemas` or `subjects` in {FILE_NAME}, or name a schema file or a folder"
+            raise UsageError(f"nothing was compared, because neither the project nor {name} has a schema. {advice}")
+        added = {change.subject for change in changes if change.change == "new"}
+        if own := added - {subject for entry in new.chosen for subject in entry.references.values()}:
+            revision.check_versioned(new.paths[subject] for subject in sorted(own))
+        _print(options, changes, old, new, revision)
+        if added and not options.subject:
+            known = [entry.subject for entry in old.entries]
+            doubts.report(doubts.find(in_memory(old.state), new.chosen, known, [new.entries]), is_strict=options.strict)
+        if added and options.strict and added >= new.paths.keys():
+            if gone := [str(path) for path in revision.vanished if path.suffix.lower() in suffixes]:
+                problem = f"nothing was compared, because all subjects are new, but {name} also has {words.names(gone)}"
+                raise UsageError(f"{problem}. If no schema was renamed, add --no-strict")
+    return [change.subject for change in changes if change.problems]
+
+
+def _changes(old: _Side, new: _Side, revision: Revision) -> Iterator[_Change]:
+    config = {settings.LEVEL: new.level}
+    for subject, path in new.paths.items():
+        if (version := new.state.latest(subject)) is None:  # a cloned subject that was deleted
+            continue
+        if (previous := old.state.latest(subject)) is None:
+            yield _Change(subject, str(path), "new")
+        elif old.whole(previous) == new.whole(version):
+            yield _Change(subject, str(path), "unchanged")
+        else:
+            schema, earlier = new.state.parser.stored(version), old.state.newest_first(subject)
+            problems = sentences(compatibility.problems(old.state, config, version.content, schema, earlier))
+            hazards = [] if problems else compatibility.hazards(old.state, schema, previous)
+            name = partial(re.compile(rf"\b[Vv]ersion {previous.version}\b").sub, lambda _: revision.name)
+            yield _Change(subject, str(path), "changed", list(map(name, problems)), list(map(name, hazards)))
+    for subject, path in old.paths.items():
+        if old.state.latest(subject) and not new.state.latest(subject):
+            yield _Change(subject, revision.shown(path), "removed")
+
+
+def _print(options: Namespace, changes: list[_Change], old: _Side, new: _Side, revision: Revision) -> None:
+    if options.json:
+        facts = {"revision": revision.name, "commit": revision.commit, "compatibility": new.level}
+        verdict = {"old_compatibility": old.level, "compatible": not any(change.problems for change in changes)}
+        print(as_json(facts | verdict | {"subjects": [change._asdict() for change in changes]}))
+        return
+    lines = [f"The compatibility level has changed from {old.level} to {new.level}."] * (old.level != new.level)
+    for subject, file, change, problems, hazards in changes:
+        if change != "unchanged":
+            lines.append(f"{'incompatible' if problems else change}: {words.name(subject)} ({file})")
+            lines += [f"  {problem}" for problem in problems]
+            lines += [f"  Warning: this changes the meaning of existing records. {hazard}" for hazard in hazards]
+    count = words.count(sum(change.change.endswith("changed") for change in changes), "subject")
+    level = f"the level {new.level}{', which accepts every change' * (new.level == 'NONE')}"
+    lines.append(f"Compared {count} with {revision.name} ({revision.commit[:10]}), at {level}.")
+    print(*map(one_line, lines), sep="\n")

@@ -5,7 +5,7 @@ Each side is read as `up` reads it, and is registered in a registry in memory. E
 
 import re
 from argparse import Namespace
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from functools import cache, partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -47,9 +47,13 @@ class _Side:
         self.entries = chosen + [entry for entry in others if entry.subject not in self.paths]
         self.level = (project and project.compatibility) or DEFAULT_LEVEL
         self.state = State()
-        call = in_memory(self.state)
+
+    def register(self, wanted: set[str]) -> None:
+        """Replaces the registry with one that has these subjects and their imports."""
+        self.state = State()
+        call, needed = in_memory(self.state), files.with_imports(self.entries, wanted)
         call("PUT", "/config", {"compatibility": "NONE"})
-        list(registration.register(call, self.entries, lambda _: None))
+        list(registration.register(call, [each for each in self.entries if each.subject in needed], lambda _: None))
 
     def whole(self, version: Version) -> set[object]:
         """Returns the version and all that it imports, in the registry's spelling and without version numbers."""
@@ -67,8 +71,8 @@ class _Change(NamedTuple):
     subject: str
     file: str
     change: str  # new, changed, unchanged or removed
-    problems: list[str] = []
-    changes_of_meaning: list[str] = []
+    problems: Sequence[str] = ()
+    changes_of_meaning: Sequence[str] = ()
 
 
 def run(options: Namespace) -> None:
@@ -94,7 +98,7 @@ def _working_side(options: Namespace) -> _Side:
     own_subjects = [entry.subject for entry in chosen if not entry.saved]
     if len(owners) > 1 or len(set(own_subjects)) < len(own_subjects):
         raise UsageError("the files belong to several projects, or two have the same subject. Check them separately")
-    project, others = (owners or pairs or [(None, [])])[-1]
+    project, others = (owners or pairs)[-1] if pairs else (None, [])
     return _Side(project, chosen, others)
 
 
@@ -109,8 +113,8 @@ def _old_project(options: Namespace, project: Project, revision: Revision) -> Pr
     else:
         # A downloaded or external include folder is in no revision, so both sides share it.
         shared = [folder for folder in project.proto_path if not revision.same_place(folder)]
-        own = [folder for folder in old.proto_path if folder.is_dir()]
-        old = old._replace(proto_path=(*own, *(shared if len(own) < len(old.proto_path) else ())))
+        kept = [folder for folder in old.proto_path if folder.is_dir()]
+        old = old._replace(proto_path=(*kept, *(shared if len(kept) < len(old.proto_path) else ())))
     if options.proto_path:
         old = old._replace(proto_path=_include_folders(options.proto_path, revision))
     return old._replace(schemas=old.schemas if old.schemas and _has_schemas(old.schemas) else None)
@@ -145,12 +149,15 @@ def _check(options: Namespace, new: _Side, name: str) -> list[str]:
     suffixes = {entry.path.suffix.lower() for entry in new.entries}
     with TemporaryDirectory(prefix="pykbroker-") as folder:
         revision = Revision(name, start if start.is_dir() else start.parent, Path(folder).resolve(), _WANTED | suffixes)
+        revision.check_submodules(new.paths.values())
         try:
             old = _old_side(options, new, revision)
+            old.register(edited := _edited(old, new))
         except (ConfigError, FileError) as error:
             problem = words.ended(revision.shown(error))
             raise UsageError(f"cannot read the schemas of {name}: {problem} Or give another revision") from None
-        changes = list(_changes(old, new, revision))
+        new.register(edited)
+        changes = list(_changes(old, new, edited, revision))
         if not changes:
             advice = f"Set `schemas` or `subjects` in {FILE_NAME}, or name a schema file or a folder"
             raise UsageError(f"nothing was compared, because neither the project nor {name} has a schema. {advice}")
@@ -161,19 +168,31 @@ def _check(options: Namespace, new: _Side, name: str) -> list[str]:
         if added and not options.subject:
             known = [entry.subject for entry in old.entries]
             doubts.report(doubts.find(in_memory(old.state), new.chosen, known, [new.entries]), is_strict=options.strict)
-        if added and options.strict and added >= new.paths.keys():
-            if gone := [str(path) for path in revision.vanished if path.suffix.lower() in suffixes]:
-                problem = f"nothing was compared, because all subjects are new, but {name} also has {words.names(gone)}"
-                raise UsageError(f"{problem}. If no schema was renamed, add --no-strict")
+        gone = [str(path) for path in revision.vanished if path.suffix.lower() in suffixes]
+        if gone and options.strict and added and added >= new.paths.keys():
+            problem = f"nothing was compared, because all subjects are new, but {name} also has {words.names(gone)}"
+            raise UsageError(f"{problem}. If no schema was renamed, add --no-strict")
     return [change.subject for change in changes if change.problems]
 
 
-def _changes(old: _Side, new: _Side, revision: Revision) -> Iterator[_Change]:
+def _edited(old: _Side, new: _Side) -> set[str]:
+    """Returns the subjects that may differ. The others are not registered, which would take most of the time."""
+    before, after = ({each.subject: (each.content, each.references) for each in side.entries} for side in (old, new))
+    edited = {subject for subject in before | after if before.get(subject) != after.get(subject)}
+    for entry in new.entries:  # an import is before its importers
+        if entry.saved or entry.content.references or not edited.isdisjoint(entry.references.values()):
+            edited.add(entry.subject)
+    return edited
+
+
+def _changes(old: _Side, new: _Side, edited: set[str], revision: Revision) -> Iterator[_Change]:
     config = {settings.LEVEL: new.level}
     for subject, path in new.paths.items():
-        if (version := new.state.latest(subject)) is None:  # a cloned subject that was deleted
+        if subject not in edited:
+            yield _Change(subject, str(path), "unchanged")
+        elif (version := new.state.latest(subject)) is None:  # a cloned subject that was deleted
             continue
-        if (previous := old.state.latest(subject)) is None:
+        elif (previous := old.state.latest(subject)) is None:
             yield _Change(subject, str(path), "new")
         elif old.whole(previous) == new.whole(version):
             yield _Change(subject, str(path), "unchanged")
@@ -184,7 +203,7 @@ def _changes(old: _Side, new: _Side, revision: Revision) -> Iterator[_Change]:
             name = partial(re.compile(rf"\b[Vv]ersion {previous.version}\b").sub, lambda _: revision.name)
             yield _Change(subject, str(path), "changed", list(map(name, problems)), list(map(name, hazards)))
     for subject, path in old.paths.items():
-        if old.state.latest(subject) and not new.state.latest(subject):
+        if subject in edited and old.state.latest(subject) and not new.state.latest(subject):
             yield _Change(subject, revision.shown(path), "removed")
 
 

@@ -127,24 +127,26 @@ class Revision:
         for gone in self.vanished:
             for place in gone.parents if path.is_dir() else [gone] * (gone.name == path.name):
                 if (path / gone.relative_to(place)).is_file():
-                    ending = os.path.commonprefix([place.parts[::-1], path.parts[::-1]])
-                    scores[place] = scores.get(place, 0) + 1 + len(ending)
+                    scores[place] = scores.get(place, 0) + 1 + len({*place.parts} & {*path.parts})
         best = [place for place in scores if scores[place] == max(scores.values())]
         if len(best) > 1:
             places = words.names(map(str, best))
             raise UsageError(f"{path} may be any of {places} in {self.name}. Move it in a change of its own")
         return self.copy / best[0] if best else None
 
+    def check_submodules(self, paths: Iterable[Path]) -> None:
+        """Raises UsageError if a file is in a submodule that could not be copied."""
+        for path in paths if self._missing_submodules else ():
+            if any(map(path.resolve().is_relative_to, self._missing_submodules)):
+                problem = f"{path} is in a submodule that lacks the commit that {self.name} uses"
+                raise UsageError(f"{problem}. Run `git fetch` in the submodule, with --unshallow if it is shallow")
+
     def check_versioned(self, paths: Iterable[Path]) -> None:
-        """Raises UsageError for a file that only seems to be new, because git cannot provide its earlier content."""
+        """Raises UsageError for a file that would be new in every comparison."""
         listed = _text(self.root, "ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory")
         ignored = {self.root / name for name in listed.split("\0") if name}
         for path in paths:
             places = {real := path.resolve(), *real.parents}
-            if not places.isdisjoint(self._missing_submodules):
-                problem = "its submodule lacks the commit. Run `git fetch` in the submodule, with --unshallow if needed"
-            elif self.root not in places or not places.isdisjoint(ignored):
-                problem = "it is ignored by git, or outside the repository. Commit it, or name only the other files"
-            else:
-                continue
-            raise UsageError(f"{path} cannot be compared with {self.name}, because {problem}")
+            if self.root not in places or not places.isdisjoint(ignored):
+                problem = f"{path} cannot be compared, because it is ignored by git or is outside the repository"
+                raise UsageError(f"{problem}. Commit it, or name only the other files")

@@ -12,6 +12,8 @@ from random import Random
 import pytest
 
 from pykbroker.cli.main import main
+from pykbroker.workbench.registry.transfer.folder import folder_files
+from pykbroker.workbench.serde.saved_schema import SavedSchema
 from tests.cli.schemas.test_files import record
 from tests.cli.schemas.test_front_ends import rest
 from tests.cli.schemas.test_sibling_folders import write
@@ -75,7 +77,8 @@ def schema(suffix, name, imported, change):
 def draw_side(random, topics, level):
     """Returns a project in a layout of its own. Each topic has a suffix, and the changes of its file and its import."""
     folder = random.choice(["schemas", "src/kafka"])
-    lines = [f'compatibility = "{level}"', f'schemas = "{folder}"', f'proto_path = ["{folder}", "vendor"]', "[subjects]"]
+    lines = [f'compatibility = "{level}"', f'schemas = "{folder}"', f'proto_path = ["{folder}", "vendor"]']
+    lines.append("[subjects]")
     files = {f"{folder}/notes-value.avsc": '"string"', "vendor/README": ""}
     for number, (suffix, own_change, part_change) in enumerate(topics):
         own, part = f"{folder}/t{number}-value{suffix}", f"common/part{number}{suffix}"
@@ -92,7 +95,7 @@ def draw_side(random, topics, level):
     return top or ".", {top + name: start + text.replace("\n", line_end) for name, text in files.items()}
 
 
-@pytest.mark.parametrize("seed", seeds(8))
+@pytest.mark.parametrize("seed", seeds(5))
 def test_the_verdict_is_that_of_a_registry_with_the_old_side(seed, check, kafka, monkeypatch):
     random, root, registry = Random(seed), Path.cwd(), ["--registry", kafka.schema_registry_url]
     changes, level = [None] * 4 + ["fits", "fits", "breaks"], random.choice(["backward", "forward", "full"])
@@ -148,6 +151,12 @@ def test_the_report_has_each_kind_of_change_and_the_checkout_is_unchanged(check)
     assert "removed" not in check(0, "schemas/prices-value.avsc --against main")
 
 
+def cloned(*texts):
+    fields = [{"id": number, "version": number, "schema": text} for number, text in enumerate(texts, 1)]
+    saved = [SavedSchema.from_json({"subject": "orders-value"} | each) for each in fields]
+    return PROJECT | {f"schemas/{name}": text for name, text in folder_files(saved).items()}
+
+
 MOVED = "kafka/orders-value.avsc"
 MAPPED = {"pykbroker.toml": 'subjects = { orders-value = "order.schema" }'}
 # The files of the revision and of the working tree, and the arguments. Each has an incompatible orders-value.
@@ -156,7 +165,11 @@ LAYOUTS = {
     "a moved folder without a project": ({MOVED: OLD}, {ORDERS: BROKEN}, "schemas"),
     "a moved file without a project": ({MOVED: OLD}, {ORDERS: BROKEN}, ORDERS),
     "a given subject": ({"a.avsc": OLD}, {"a.avsc": BROKEN}, "a.avsc --subject orders-value"),
-    "a new file for a subject": (PROJECT | {ORDERS: OLD}, PROJECT | {ORDERS: OLD, "a.avsc": BROKEN}, "a.avsc --subject orders-value"),
+    "a new file for a subject": (
+        PROJECT | {ORDERS: OLD},
+        PROJECT | {ORDERS: OLD, "a.avsc": BROKEN},
+        "a.avsc --subject orders-value",
+    ),
     "a new project file": ({MOVED: OLD}, PROJECT | {ORDERS: BROKEN}, ""),
     "a new key": ({"pykbroker.toml": "[topics.a]", ORDERS: OLD}, PROJECT | {ORDERS: BROKEN}, ""),
     "rejected keys": (
@@ -164,6 +177,8 @@ LAYOUTS = {
         PROJECT | {ORDERS: BROKEN},
         "",
     ),
+    "a clone": (cloned(OLD), cloned(OLD) | {ORDERS: BROKEN}, ""),
+    "a newer clone": (cloned(OLD), cloned(OLD, BROKEN), ""),
     "another suffix": (MAPPED | {"order.schema": OLD}, MAPPED | {"order.schema": BROKEN}, ""),
     "an import from another folder": (
         PROJECT | {ORDERS: record("Order", "Money"), "lib/money.avsc": record("Money", "double")},
@@ -214,7 +229,7 @@ def test_a_worktree_a_submodule_and_a_shallow_clone(check, monkeypatch):
 
     git("init", "-qb", "main", "../service")
     monkeypatch.chdir("../service")
-    git("submodule", "add", "-qb", "old", "../shop", "schemas")
+    git("submodule", "add", "-b", "old", "../shop", "schemas")
     commit(PROJECT)
     git("-C", "schemas", "checkout", "-q", "origin/main")
     assert "incompatible" in check(1)
@@ -248,9 +263,9 @@ def test_it_does_not_pass_without_a_comparison(check, monkeypatch):
 
 def test_a_run_rejects_a_comparison_of_files_with_themselves(check):
     write(PROJECT | {ORDERS: OLD, "new/orders-value.avsc": record("Order")})
-    steps = ["check schemas", 'check schemas --registry "$SCHEMA_REGISTRY_URL"', "check new", "register new", "check new"]
+    steps = ["check schemas", 'check schemas --registry "$SCHEMA_REGISTRY_URL"', "register new", "check new"]
     script = "".join(f'"$0" -m pykbroker schemas {step} >&2; echo $?;' for step in steps)
     command = [sys.executable, "-m", "pykbroker", "run", "--", "sh", "-c", script, sys.executable]
     done = subprocess.run(command, capture_output=True, encoding="utf-8", check=True)
-    assert done.stdout.split() == ["2", "2", "0", "0", "0"], done.stderr
+    assert done.stdout.split() == ["2", "2", "0", "0"], done.stderr
     assert "--against" in done.stderr

@@ -115,7 +115,7 @@ async def register_subject(cluster: Cluster, folder: SchemaFolder, subject: str)
 
     def add(schemas: Schemas) -> None:
         entries = list(folder.entries)
-        needed = _with_imports(entries, subject)
+        needed = files.with_imports(entries, [subject])
         try:
             # The start has reported the warnings.
             list(
@@ -127,20 +127,6 @@ async def register_subject(cluster: Cluster, folder: SchemaFolder, subject: str)
             raise ValueError(one_line(f"cannot register the project's schema again after clear(): {error}")) from None
 
     await with_schemas(cluster, add)
-
-
-def _with_imports(entries: list[files.Entry], subject: str) -> set[str]:
-    """Returns the subject, and the subjects that it imports directly or indirectly."""
-    imports: dict[str, list[str]] = {}
-    for entry in entries:
-        listed = (*entry.content.references, *(entry.saved.references if entry.saved else ()))
-        imports.setdefault(entry.subject, []).extend([*entry.references.values(), *(to for _, to, _ in listed)])
-    needed: set[str] = set()
-    pending = [subject]
-    while pending:
-        needed.add(name := pending.pop())
-        pending += imports.pop(name, ())
-    return needed
 
 
 async def with_schemas[T](cluster: Cluster, function: Callable[[Schemas], T]) -> T:

@@ -145,6 +145,20 @@ def _imported_subjects(entry: Entry) -> list[str]:
     return [*entry.references.values(), *(reference.subject for reference in entry.content.references)]
 
 
+def with_imports(entries: list[Entry], wanted: Iterable[str]) -> set[str]:
+    """Returns the wanted subjects, and those that they import directly or indirectly."""
+    imports: dict[str, list[str]] = {}
+    for entry in entries:
+        listed = (*entry.content.references, *(entry.saved.references if entry.saved else ()))
+        imports.setdefault(entry.subject, []).extend([*entry.references.values(), *(to for _, to, _ in listed)])
+    needed: set[str] = set()
+    pending = list(wanted)
+    while pending:
+        needed.add(name := pending.pop())
+        pending += imports.pop(name, ())
+    return needed
+
+
 def _joined(entries: list[Entry], others: list[Entry]) -> list[Entry]:
     """Returns one entry for each subject, after the cloned ones. Raises FileError if two files of a subject differ."""
     by_subject: dict[str, Entry] = {}

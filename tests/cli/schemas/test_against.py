@@ -76,7 +76,7 @@ def schema(suffix, name, imported, change):
 
 def draw_side(random, topics, level):
     """Returns a project in a layout of its own. Each topic has a suffix, and the changes of its file and its import."""
-    folder = random.choice(["schemas", "src/kafka"])
+    folder = random.choice(["src/schemas", "contracts/kafka"])
     lines = [f'compatibility = "{level}"', f'schemas = "{folder}"', f'proto_path = ["{folder}", "vendor"]']
     lines.append("[subjects]")
     files = {f"{folder}/notes-value.avsc": '"string"', "vendor/README": ""}

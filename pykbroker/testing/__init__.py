@@ -17,6 +17,7 @@ fixture_order, defaults  what the ini options pykbroker_env and pykbroker_proces
 late_choices             with pykbroker_env, fails a test whose marker or project comes after the broker's start
 pytest_project           chooses the project file of the pytest fixtures
 private_parts            uses pytest's private state of fixtures, and reports if a new version has changed it
+keep_failed              `pytest --kafka-keep-failed`
 versions                 `pytest --kafka-versions`
 shake/                   `pytest --kafka-shake`: the part of shaking that is specific to pytest
 

@@ -26,14 +26,16 @@ def broker_in(value: object) -> Face | None:
     return next((broker for broker in list(RUNNING) if any(broker is each for each in candidates)), None)
 
 
-def sections(values: Mapping[str, object], earlier: Collection[object]) -> Iterator[tuple[str, str]]:
-    """Yields a title and a text for each broker that is in `values`, or has started since the `earlier` ones."""
+def used_brokers(values: Mapping[str, object], earlier: Collection[object]) -> dict[Face, str | None]:
+    """Returns each broker that is in `values` with its name there, and each that has started since the `earlier`."""
     names = {broker_in(value): name for name, value in reversed(list(values.items()))}
-    for broker in list(RUNNING):
-        if broker in names:
-            yield f"{_TITLE} ({names[broker]})", report_of(broker)
-        elif broker not in earlier:
-            yield _TITLE, report_of(broker)
+    return {broker: names.get(broker) for broker in list(RUNNING) if broker in names or broker not in earlier}
+
+
+def sections(brokers: Mapping[Face, str | None]) -> Iterator[tuple[str, str]]:
+    """Yields a title and a text for each of the used_brokers(), and for each that an exception has closed."""
+    for broker, name in brokers.items():
+        yield f"{_TITLE} ({name})" if name else _TITLE, report_of(broker)
     while LAST_REPORTS:
         yield f"{_TITLE} before it was closed", LAST_REPORTS.popleft()
 

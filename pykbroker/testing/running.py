@@ -4,6 +4,7 @@ import inspect
 import os
 import sys
 from collections import deque
+from collections.abc import Callable
 from typing import Protocol
 
 from pykbroker.testing import notices
@@ -27,6 +28,7 @@ RUNNING: dict[Face, str | None] = {}
 WATCHERS: list[Watcher] = []
 # The reports of brokers that a pytest test has closed while an exception was propagating.
 LAST_REPORTS: deque[str] = deque(maxlen=8)
+ON_ERROR: list[Callable[[Face], None]] = []  # called with each such broker, before it closes
 
 
 def options_for_start(options: Options) -> Options:
@@ -58,6 +60,8 @@ def keep_report(broker: Face, error: BaseException | None) -> None:
     """Keeps the report of a broker that `error` is about to close, because pytest looks at the failure only later."""
     if "PYTEST_CURRENT_TEST" in os.environ and not isinstance(error, GeneratorExit | KeyboardInterrupt | None):
         LAST_REPORTS.append(report_of(broker))
+        for callback in ON_ERROR:
+            callback(broker)
 
 
 def report_of(broker: Face) -> str:

@@ -23,6 +23,7 @@ from pykbroker.testing.thread_link import ThreadLink
 from pykbroker.text.addresses import split_address
 from pykbroker.text.advice import UNKNOWN_ADDRESS, Target
 from pykbroker.workbench.admin.local.cluster import LocalCluster
+from pykbroker.workbench.admin.local.keeping import Keeper
 from pykbroker.workbench.admin.local.options import Options
 from pykbroker.workbench.admin.notices.operations import labelled, notices
 from pykbroker.workbench.admin.recent_clients import Forgetting, whole_account
@@ -49,7 +50,8 @@ class Setup(NamedTuple):
     """The brokers, ports and variables for one run of a command.
 
     `variables` has the templates of --env. Each of `preparations` runs on the kit's event loop before the command, and
-    on that of each kit which is named after a test. `environment` has further variables for the command.
+    on that of each kit which is named after a test. `environment` has further variables for the command. `keeper` saves
+    the kits of failed tests, and the run's own if the command fails.
     """
 
     kit: Options
@@ -60,12 +62,14 @@ class Setup(NamedTuple):
     observer: RunObserver | None = None
     projects: KitProjects | None = None
     environment: Mapping[str, str] = {}
+    keeper: Keeper | None = None
 
 
 class Outcome(NamedTuple):
     """`diagnoses` and `account` are None unless the command has failed. `broker_failure` describes a broker's crash.
 
     `account` has the clients of the run's own brokers. `has_kits` is true if the command has created further ones.
+    `kept` is the line about the snapshot of the run's own brokers.
     """
 
     exit_code: int
@@ -78,6 +82,7 @@ class Outcome(NamedTuple):
     notices: Sequence[str] = ()
     account: Account | None = None
     has_kits: bool = False
+    kept: str | None = None
 
 
 class CommandError(Exception):
@@ -107,6 +112,8 @@ def run_once(command: Sequence[str], setup: Setup, unattended: foreground.Unatte
         except OSError as error:
             raise CommandError(error) from error
         report_pid(NO_COMMAND)
+        if outcome.exit_code and setup.keeper:
+            outcome = outcome._replace(kept=setup.keeper.keep(link.call, "run").text)
         outcome = outcome._replace(notices=link.call(_notices))
         try:
             link.check_brokers()
@@ -171,7 +178,7 @@ async def _notices(kit: LocalCluster) -> Sequence[str]:
 async def _hook_kits(kit: LocalCluster, setup: Setup, observer: KitObserver | None) -> None:
     hook = kit.part(KitHook)
     hook.observer, hook.defaults = observer, KitDefaults(setup.kit, setup.preparations)
-    hook.projects = setup.projects
+    hook.projects, hook.keeper = setup.projects, setup.keeper
 
 
 @contextmanager

@@ -33,6 +33,7 @@ from pykbroker.workbench.kit_server.kit_projects import KitProjects, UsedProject
 from pykbroker.workbench.web.messages import HttpError
 
 if TYPE_CHECKING:
+    from pykbroker.workbench.admin.local.keeping import Keeper
     from pykbroker.workbench.project.model import Project
 
 LOG = logging.getLogger("pykbroker.testing")
@@ -153,6 +154,7 @@ class KitHook:
         self.observer: KitObserver | None = None
         self.defaults = KitDefaults()
         self.projects: KitProjects | None = None  # without it, a caller cannot make the server read a file
+        self.keeper: Keeper | None = None
         self.notices: deque[str] = deque(maxlen=_MAX_NOTICES)  # of the kits that have ended
 
 
@@ -224,7 +226,12 @@ class FreshKits:
         """Raises BrokerFailure if a broker of the kit has crashed, so that the test fails."""
         link = self._link(name)
         _check_test(result.test)
-        text = await self.call(name, report, {}) if result.outcome == "failed" else ""
+        text = ""
+        if result.outcome == "failed":
+            if keeper := self._hook.keeper:
+                kept = await trio.to_thread.run_sync(keeper.keep, link.call, result.test, limiter=self._threads)
+                text = f"\n{kept.text}"
+            text = await self.call(name, report, {}) + text
         if self._observer:
             await trio.to_thread.run_sync(self._observer.tested, link, result, text, limiter=self._threads)
         link.check_brokers()

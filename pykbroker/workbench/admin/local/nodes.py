@@ -67,6 +67,11 @@ class Nodes:
         self._first_number = 1
         self._settings: NodeSettings
 
+    @property
+    def is_cluster(self) -> bool:
+        """Whether a kit's controller is a separate node."""
+        return self._settings.is_cluster
+
     # Start and end
 
     async def start(self, nursery: trio.Nursery, clock: "AdvanceableClock") -> None:

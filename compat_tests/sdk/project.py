@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from compat_tests.manual.page import Block, expected
+from tests.keep_failed.saved import named_files
 from tests.support.brokers import ROOT
 from tests.support.waiting import eventually
 
@@ -117,6 +118,12 @@ class Project:
         assert "stay in one of the kit's waits" in output
         assert f" 1 not proven, {held} held, 0 not applicable, 0 not checked\n" in output
         return re.findall(r"^____ (.+) ____\nInput was lost", output, re.MULTILINE)
+
+    def keep_failed(self, *command: str) -> list[Path]:
+        """Runs failing tests with --keep-failed, and returns the files that their reports name."""
+        files = named_files(self.run("pykbroker", "run", "--keep-failed=kept kits", "--", *command, expect=1))
+        assert sorted(files) == sorted((self.folder / "kept kits").iterdir())
+        return files[:-1]  # the last is of the run's own broker
 
     def started_pids(self) -> list[int]:
         """Returns the process id of each start of `pykbroker`."""

@@ -12,6 +12,7 @@ from compat_tests.franz_go.programs import SOURCE as FRANZ_GO
 from compat_tests.sdk.project import INSTALL_COMMAND, ORDER_SCHEMA, TIMEOUT_SECONDS, Project
 from compat_tests.shake.shaking import all_but
 from pykbroker import __version__
+from tests.keep_failed.saved import orders_in
 
 pytestmark = [pytest.mark.own_broker, pytest.mark.go, pytest.mark.timeout(TIMEOUT_SECONDS)]
 
@@ -116,6 +117,11 @@ def test_a_kit_starts_without_the_projects_records_or_from_a_snapshot(lifecycle:
     output = lifecycle.run("go", "test", "-v", "-run", "TestRecordsOfTheProject|TestTraceInASnapshot")
     assert "--- PASS: TestTraceInASnapshot" in output
     assert re.findall("found: (.*)", output) == ["[clicks] [1000 2000]", "[clicks] [2000]"]
+
+
+def test_a_failed_test_leaves_a_snapshot(lifecycle: Project) -> None:
+    [file] = lifecycle.keep_failed("go", "test", "-run", "TestPasses|TestLeavesAnOrder")
+    assert orders_in(file) == [b"coffee"]
 
 
 @pytest.mark.program("ps")

@@ -20,6 +20,11 @@ func TestFails(t *testing.T) {
 	kafka.WaitForRecords(t, "ordres", 1, pykbroker.Args{"timeout": time.Millisecond})
 }
 
+func TestLeavesAnOrder(t *testing.T) {
+	pykbroker.Start(t).Produce(t, "orders", "coffee")
+	t.Fail()
+}
+
 func TestIsKilled(t *testing.T) {
 	pykbroker.Start(t).Produce(t, "orders", "tea")
 	// This child lives as long as the broker. If it inherited the broker's standard input, neither would end.

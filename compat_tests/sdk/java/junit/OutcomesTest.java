@@ -178,3 +178,22 @@ class MistakesTest {
         }
     }
 }
+
+@Pykbroker
+class LeavesAnOrderTest {
+    @BeforeAll
+    static void share(Kit kafka) {
+    }
+
+    @BeforeEach
+    void clear(Kit kafka) {
+        kafka.call("clear");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"coffee", "tea"})
+    void ordersTea(String drink, Kit kafka) {
+        kafka.produce("orders", drink);
+        assertEquals("tea", drink);
+    }
+}

@@ -1,0 +1,1 @@
+"""`pytest --kafka-keep-failed` and `pykbroker run --keep-failed`."""

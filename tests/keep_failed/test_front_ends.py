@@ -1,0 +1,139 @@
+"""The options, as users give them. compat_tests/sdk/ has the tests for Java, Go and Node."""
+
+import sys
+
+import pytest
+
+from pykbroker.cli.main import main
+from tests.cli.test_run import CALL, started
+from tests.keep_failed.saved import named_files, orders_in
+from tests.testing.test_plugin import run  # noqa: F401  # a fixture
+
+# ruff: noqa: F811
+
+pytestmark = pytest.mark.slow
+pytest_plugins = ["pytester"]
+SUITE = """
+import pytest
+from pykbroker.testing import KafkaBroker
+
+@pytest.fixture
+def shared(kafka_session):
+    yield kafka_session
+    kafka_session.clear()
+
+@pytest.fixture
+def broken(kafka):
+    kafka.produce("orders", "setup")
+    raise OSError
+
+def test_passes(kafka):
+    kafka.produce("orders", "passes")
+
+@pytest.mark.kafka(process=True)
+def test_in_a_child(kafka, monkeypatch, tmp_path):
+    monkeypatch.chdir(tmp_path)
+    kafka.produce("orders", "child")
+    assert False
+
+def test_shared(shared):
+    shared.produce("orders", "shared")
+    assert False
+
+def test_shared_afterwards(shared):
+    assert shared.records("orders") == []
+
+def test_without_a_kit():
+    assert False
+
+def test_setup(broken):
+    pass
+
+def test_block():
+    with KafkaBroker() as kafka:
+        kafka.produce("orders", "block")
+        assert False
+
+def test_caught():
+    with pytest.raises(OSError), KafkaBroker():
+        raise OSError
+
+@pytest.mark.xfail
+def test_expected(kafka):
+    assert False
+"""
+
+
+def test_pytest_saves_the_kits_of_failed_tests_only(run, pytester):
+    result = run(SUITE, "--kafka-keep-failed", "ann's kits", "--show-capture=no")
+    result.assert_outcomes(passed=3, failed=4, errors=1, xfailed=1)
+    files, folder = named_files(result.stdout.str()), pytester.path / "ann's kits"
+    assert sorted(files) == sorted(folder.iterdir())
+    assert {file.name.split("-")[-2]: orders_in(file) for file in files} == {
+        "test_in_a_child": [b"child"],
+        "test_shared": [b"shared"],
+        "test_setup": [b"setup"],
+        "test_block": [b"block"],
+    }
+    assert {path.stat().st_mode & 0o077 for path in (folder, *files)} == {0}
+    result.stdout.fnmatch_lines(["pykbroker: saved 4 snapshots in *kits'"])
+
+
+def test_the_workers_of_xdist_share_the_limit(run, pytester):
+    suite = "import pytest\n@pytest.mark.parametrize('n', range(23))\ndef test_it(kafka_session, n): assert False"
+    result = run(suite, "--kafka-keep-failed=kept", "-n2", "--tb=short")
+    result.assert_outcomes(failed=23)
+    assert sorted(named_files(result.stdout.str())) == sorted((pytester.path / "kept").iterdir())
+    assert result.stdout.str().count("\nNo snapshot was saved, because this run already has 20.") == 3
+    result.stdout.fnmatch_lines(["pykbroker: saved 20 snapshots in *kept, and left out 3 more"])
+
+
+def test_a_failure_to_save_does_not_hide_the_failure_of_the_test(run, pytester):
+    (pytester.path / "kept").touch()
+    result = run("def test_it(kafka): assert 'tea' == 'coffee'", "--kafka-keep-failed=kept")
+    result.assert_outcomes(failed=1)
+    result.stdout.fnmatch_lines(["E * assert 'tea' == 'coffee'", "No snapshot could be saved in *kept: *File exists*"])
+
+
+def test_shaking_is_rejected_because_it_makes_tests_fail(pytester, capsys):
+    with pytest.raises(pytest.UsageError, match="--kafka-shake and --kafka-keep-failed exclude each other"):
+        pytester.parseconfigure("--kafka-shake", "--kafka-keep-failed=kept")
+    with pytest.raises(SystemExit, match="2"):
+        main(["run", "--loss-check", "--keep-failed=kept", "--", "true"])
+    assert "--loss-check and --keep-failed exclude each other" in capsys.readouterr().err
+
+
+def run_tests(tmp_path, outcomes, code):
+    """Runs a command that reports each outcome to a kit of its own, and returns the reports and the run's output."""
+    script = f"""{CALL}
+call("produce", topic="orders", value="own")
+for outcome in {outcomes}:
+    kit = "kits/" + call("kits", test="a test")["id"]
+    call(kit + "/produce", topic="orders", value=str(outcome))
+    if outcome:
+        print(call(kit + "/test_result", test="a test", outcome=outcome)["report"])
+    call(kit + "/clear")
+sys.exit({code})
+"""
+    with started(tmp_path, "--keep-failed", "kept", sys.executable, "-c", script, cwd=tmp_path) as process:
+        output = process.communicate()
+    assert process.returncode == code, output
+    return output
+
+
+def test_run_saves_the_kits_of_failed_tests_and_its_own_broker(tmp_path):
+    reports, errors = run_tests(tmp_path, ["passed", "failed", "skipped", None], 3)
+    [of_test], [own] = named_files(reports), named_files(errors)
+    assert (orders_in(of_test), orders_in(own)) == ([b"failed"], [b"own"])
+    assert sorted((tmp_path / "kept").iterdir()) == [of_test, own]
+    assert "pykbroker run: saved 2 snapshots in " in errors
+
+
+def test_a_passing_run_writes_nothing(tmp_path):
+    assert "snapshot" not in "".join(run_tests(tmp_path, ["passed"], 0))
+    assert not (tmp_path / "kept").exists()
+
+
+def test_run_keeps_the_exit_code_if_it_cannot_save(tmp_path):
+    (tmp_path / "kept").touch()
+    assert all("No snapshot could be saved in " in text for text in run_tests(tmp_path, ["failed"], 3))

@@ -27,6 +27,18 @@ def broken(kafka):
     kafka.produce("orders", "setup")
     raise OSError
 
+@pytest.fixture
+def late(kafka_session):
+    yield
+    raise OSError
+
+def test_teardown(late):
+    pass
+
+def test_closed_earlier():
+    KafkaBroker().start().close()
+    assert False
+
 def test_passes(kafka):
     kafka.produce("orders", "passes")
 
@@ -66,7 +78,7 @@ def test_expected(kafka):
 
 def test_pytest_saves_the_kits_of_failed_tests_only(run, pytester):
     result = run(SUITE, "--kafka-keep-failed", "ann's kits", "--show-capture=no")
-    result.assert_outcomes(passed=3, failed=4, errors=1, xfailed=1)
+    result.assert_outcomes(passed=4, failed=5, errors=2, xfailed=1)
     files, folder = named_files(result.stdout.str()), pytester.path / "ann's kits"
     assert sorted(files) == sorted(folder.iterdir())
     assert {file.name.split("-")[-2]: orders_in(file) for file in files} == {

@@ -149,6 +149,12 @@ def test_a_secured_kit_opens_without_its_options(tmp_path):
         assert orders_in(saved(kafka, tmp_path)) == [b"tea"]
 
 
+def test_a_later_run_keeps_the_files_of_an_earlier_one(tmp_path):
+    with KafkaBroker() as kafka:
+        assert {saved(kafka, tmp_path), saved(kafka, tmp_path)} == {*tmp_path.glob("*.zip")}
+    assert len([*tmp_path.glob("*.zip")]) == 2
+
+
 def test_a_kit_with_its_own_directories(tmp_path):
     with KafkaBroker(settings={"log.dirs": tmp_path / "a"}) as kafka:
         kafka.produce("orders", "tea")

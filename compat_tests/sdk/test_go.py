@@ -119,6 +119,7 @@ def test_a_kit_starts_without_the_projects_records_or_from_a_snapshot(lifecycle:
     assert re.findall("found: (.*)", output) == ["[clicks] [1000 2000]", "[clicks] [2000]"]
 
 
+@pytest.mark.full
 def test_a_failed_test_leaves_a_snapshot(lifecycle: Project) -> None:
     [file] = lifecycle.keep_failed("go", "test", "-run", "TestPasses|TestLeavesAnOrder")
     assert orders_in(file) == [b"coffee"]

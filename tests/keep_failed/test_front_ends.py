@@ -91,6 +91,7 @@ def test_pytest_saves_the_kits_of_failed_tests_only(run, pytester):
     result.stdout.fnmatch_lines(["pykbroker: saved 4 snapshots in *kits'"])
 
 
+@pytest.mark.full
 def test_the_workers_of_xdist_share_the_limit(run, pytester):
     suite = "import pytest\n@pytest.mark.parametrize('n', range(23))\ndef test_it(kafka_session, n): assert False"
     result = run(suite, "--kafka-keep-failed=kept", "-n2", "--tb=short")

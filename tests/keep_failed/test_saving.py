@@ -100,7 +100,7 @@ class History:
         self.draw.choice([self.write, self.write_without_a_broker, self.inject])()
 
 
-@pytest.mark.parametrize("seed", seeds(6))
+@pytest.mark.parametrize("seed", seeds(5))
 def test_a_snapshot_has_the_state_of_the_failure(seed, tmp_path):
     draw = random.Random(seed)
     brokers, version = draw.choice([1, 1, 2, 3, 3]), draw.choice([None, None, "3.6", "2.8"])

@@ -14,7 +14,7 @@ from pykbroker.system.terminal import for_shell
 UNKNOWN_ADDRESS = "HOST:PORT"  # every command rejects it, so the user must fill it in
 
 # `save` and `clone` are not listed, because messages advise them for the cluster that a file has come from.
-_WITH_REGISTRY = ("produce", "consume", "schemas", "load")
+_WITH_REGISTRY = ("produce", "consume", "schemas", "load", "trace", "sql")
 _REMOVAL = "cluster remove"
 _CLIENTS = ("topics", "groups", _REMOVAL, *_WITH_REGISTRY)
 _OF_PROJECT = ("up", "down", "restart", "reset", "status", "apply", "logs", "env")

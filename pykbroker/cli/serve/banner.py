@@ -83,6 +83,13 @@ def greet(
         say(f"  {directed(line)}", sys.stderr)
 
 
+def show_commands(path: str) -> None:
+    """Prints the commands that read the copy of --snapshot."""
+    say(f"This is a temporary copy of {shown(path)}, in which nothing expires. To look into it:", sys.stderr)
+    for line in ("trace ID", 'sql "show tables"', "groups"):
+        say(f"  {directed(f'`pykbroker {line}`').strip('`')}", sys.stderr)
+
+
 def _and_then(directories: Sequence[str]) -> str:
     try:
         command = wipe_command(directories)

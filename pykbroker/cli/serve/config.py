@@ -37,6 +37,7 @@ class Start(NamedTuple):
     # --port, --http-port and --registry-port, before `up` has replaced each 0
     requested_ports: tuple[int | None, int | str | None, int | None] = (None, None, None)
     kept_ports: tuple[int, ...] = ()  # of --brokers N --port 0
+    copy: str | None = None  # the temporary data directory of --snapshot
 
     @property
     def is_up_with_project(self) -> bool:

@@ -6,7 +6,7 @@ import stat
 import sys
 from argparse import Namespace
 from collections.abc import Callable
-from contextlib import nullcontext
+from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -91,13 +91,21 @@ def serve(
     configure(options.log_level, as_json=options.log_format == "json")
     with directing(Target(UNKNOWN_ADDRESS)):
         try:
-            start = with_ports(read_start(options, remembered))
-            return _run(start) if options.brokers is None else _run_cluster(start)
+            with _starting(options, remembered) as start:
+                return _run(start) if start.options.brokers is None else _run_cluster(start)
         except (ConfigError, StartError) as error:
             taken = _with_owner(error.taken_port) if isinstance(error, StartError) and error.taken_port else None
             on_failure(reason := directed(str(taken or error)), taken)
             say(f"pykbroker: {reason}", sys.stderr)
             return MISUSED
+
+
+def _starting(options: Namespace, remembered: "Remembered | None") -> AbstractContextManager[Start]:
+    if options.snapshot is None:
+        return nullcontext(with_ports(read_start(options, remembered)))
+    from pykbroker.cli.serve.snapshot import start_of_copy
+
+    return start_of_copy(options)
 
 
 def _with_owner(taken: "BindError") -> "BindError":
@@ -161,10 +169,15 @@ def _run(start: Start) -> int:
             announce = partial(_announce, config, host, port, page=page, registry_url=registry_url)
             finish = partial(presence.publish, [host_and_port(host, port)], page, registry_url, secured)
             announce(is_ephemeral=options.ephemeral, secured=secured, publish=finish)
+            if options.snapshot:
+                from pykbroker.cli.serve.banner import show_commands
+
+                show_commands(options.snapshot)
 
         code = run(
             config if setup is None else setup.config,
             ephemeral=options.ephemeral,
+            copy=start.copy,
             cluster_id=wanted_id,
             stop_with_stdin=options.stop_with_stdin,
             prepare=None if secured is None else secured.prepare,

@@ -46,6 +46,8 @@ def add_options(result: Parser, *, is_background: bool = False) -> None:
     storage.add_argument(
         "--ephemeral", action="store_true", help="store data in a temporary directory, deleted on exit"
     )
+    if not is_background:
+        storage.add_argument("--snapshot", metavar="FILE", help="serve a temporary copy of this snapshot on free ports")
     result.add_argument(
         "--config",
         "-c",

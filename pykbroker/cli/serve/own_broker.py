@@ -67,6 +67,10 @@ def start_step(
     With `is_empty`, it also checks the loads that a broker without data would reject.
     """
     warn, topics = logging.getLogger("pykbroker.project").warning, dict(options.topics or ())
+    if options.snapshot and project:
+        from pykbroker.workbench.admin.project.types import only_types
+
+        return partial(_apply, only_types(project, warn))
     if not (topics or options.schemas or (project and (project.topics or project.changes_registry))):
         for notice in project.notices if project else ():
             warn(notice)

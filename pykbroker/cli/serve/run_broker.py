@@ -5,7 +5,7 @@ import logging
 import os
 import sys
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, nullcontext
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -46,6 +46,7 @@ def run(
     config: "BrokerConfig",
     *,
     ephemeral: bool = False,
+    copy: str | None = None,
     cluster_id: str | None = None,
     stop_with_stdin: bool = False,
     prepare: "Callable[[BrokerConfig], BrokerConfig] | None" = None,
@@ -56,13 +57,14 @@ def run(
     """Runs a node until SIGTERM or Ctrl-C, and returns the exit code. Raises StartError or ConfigError.
 
     Unless `ephemeral` is true, the caller has run check_directories(). `cluster_id` is written to empty directories.
+    `copy` is the temporary directory of an ephemeral node, if the caller has created one.
     `stop_with_stdin` stops the node when the parent process closes standard input.
     `prepare` adds the settings that depend on the data directory.
     `make_node` returns the broker, or None for a controller.
     `on_ready(host, port, page=, registry_url=)` is called when a broker accepts clients. A controller passes only
     the address. `companions` run as tasks until the node has stopped.
     """
-    with _storage(config, ephemeral) as stored:
+    with _storage(config, ephemeral, copy) as stored:
         if cluster_id is not None:
             format_fresh_for(stored, cluster_id)
         if prepare is not None:
@@ -111,12 +113,12 @@ def format_fresh_for(config: "BrokerConfig", cluster_id: str) -> None:
 
 
 @contextmanager
-def _storage(config: "BrokerConfig", ephemeral: bool) -> "Iterator[BrokerConfig]":
+def _storage(config: "BrokerConfig", ephemeral: bool, copy: str | None) -> "Iterator[BrokerConfig]":
     """Yields the config, with a temporary data directory if `ephemeral` is true."""
     if not ephemeral:
         yield config
         return
-    with temporary_directory() as folder:
+    with nullcontext(copy) if copy else temporary_directory() as folder:
         yield config.with_overrides({"log.dirs": folder, "metadata.log.dir": folder})
 
 

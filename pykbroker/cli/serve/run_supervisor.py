@@ -5,7 +5,7 @@ import os
 import sys
 from argparse import Namespace
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, nullcontext
 from functools import cache, partial
 from typing import TYPE_CHECKING
 
@@ -29,7 +29,7 @@ from pykbroker.broker.observability.line_writer import say, unblock
 from pykbroker.cli.background.presence import Presence, present
 from pykbroker.cli.common.progress import shown_if_slow
 from pykbroker.cli.main import main
-from pykbroker.cli.serve.banner import greet, kafka_name, log_build, log_release
+from pykbroker.cli.serve.banner import greet, kafka_name, log_build, log_release, show_commands
 from pykbroker.cli.serve.config import Start, check_protection_stays, cluster_directory
 from pykbroker.cli.serve.directories import remove_client_files, shown, temporary_directory
 from pykbroker.cli.serve.http_port import open_port
@@ -144,7 +144,7 @@ def _directory(start: Start) -> Iterator[str]:
     if not start.options.ephemeral:
         yield cluster_directory(start)
         return
-    with temporary_directory() as folder:
+    with nullcontext(start.copy) if start.copy else temporary_directory() as folder:
         yield folder
 
 
@@ -244,6 +244,8 @@ def _run(
                 warn_of_min_isr(config, last_settings, supervisor.controller.image)
                 open_private_port(supervisor.nursery, get_cluster, addresses, page=page)
                 on_ready(addresses)
+                if options.snapshot:
+                    show_commands(options.snapshot)
                 announced.set()
 
             async def supervise() -> int:

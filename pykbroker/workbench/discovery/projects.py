@@ -6,7 +6,7 @@ from contextlib import AbstractContextManager
 from typing import Any, NamedTuple
 
 from pykbroker.system import terminal
-from pykbroker.workbench.discovery.running import Publication, publish, read_published
+from pykbroker.workbench.discovery.running import Publication, RunningBroker, publish, read_published, running
 
 _PROCESS, _RUN = ".process", ".run"
 
@@ -26,6 +26,7 @@ class BrokerProcess(NamedTuple):
     lock: str = ""  # the file that the broker keeps locked
     is_container_service: bool = False  # it starts and stops with its container
     python_file: str = ""  # a file of its standard library
+    is_copy: bool = False  # it serves --snapshot
 
     def missing_code(self) -> str | None:
         """Returns why it can no longer import its modules, or None if it can."""
@@ -82,6 +83,12 @@ def _read(suffix: str) -> list[BrokerProcess]:
 def project_brokers() -> list[BrokerProcess]:
     """Returns the brokers that have a checkout and are ready."""
     return [process for process in broker_processes() if process.folder and process.addresses]
+
+
+def default_candidates() -> list[RunningBroker]:
+    """Returns the brokers that a command without an address may choose, so no snapshot's copy. Raises OSError."""
+    copies = [process.addresses for process in broker_processes() if process.is_copy]
+    return [broker for broker in running() if broker.addresses not in copies]
 
 
 def _build(lock: str, fields: dict[str, Any]) -> BrokerProcess:

@@ -29,14 +29,13 @@ def find_snapshot(choice: str, project: str | None, folders: Sequence[str]) -> s
 
 
 def count_brokers(path: str) -> int:
-    with _reading(path):
-        return Snapshot(path).brokers or 1
+    with reading(path) as snapshot:
+        return snapshot.brokers or 1
 
 
 def unpack(path: str, brokers: int, folder: str) -> int | None:
     """Fills the folder of a kit. Returns the id of a single broker, or None if the data has a separate controller."""
-    with _reading(path):
-        snapshot = Snapshot(path)
+    with reading(path) as snapshot:
         if brokers != (saved := snapshot.brokers or 1):
             problem = f"{path} is a snapshot of {words.count(saved, 'broker')}, but the kit is to have {brokers!r}"
             raise ConfigError(f"{problem}: leave out `brokers`, or give {saved}")
@@ -49,8 +48,8 @@ def unpack(path: str, brokers: int, folder: str) -> int | None:
 
 
 @contextmanager
-def _reading(path: str) -> Iterator[None]:
+def reading(path: str) -> Iterator[Snapshot]:
     try:
-        yield
+        yield Snapshot(path)
     except OSError as error:
         raise ConfigError(f"cannot start from {path}: {error}") from error

@@ -44,6 +44,13 @@ def with_types(state: StartState, project: Project, warn: Warn, search: "ProtoPa
     return state._replace(types=types)
 
 
+def only_types(project: Project, warn: Warn) -> StartState:
+    """Returns a state that has the project's types, and adds nothing to a cluster. Raises ProjectError."""
+    from pykbroker.workbench.registry.transfer.proto_path import ProtoPath
+
+    return with_types(StartState({}), project, warn, ProtoPath(project.proto_path))
+
+
 def with_rules(state: StartState, project: Project) -> StartState:
     """Returns the state with the rules. A topic's schema is that of its records, or else the one named after it."""
     subjects = set(state.schemas.subjects if state.schemas else ())

@@ -16,4 +16,7 @@ const payment = {
 for (const id of ["4", 4, 4n]) assert.deepEqual(await kafka.trace(id), [order, payment]);
 assert.deepEqual(await kafka.trace(4, { names: ["key"], exact: true }), [order]);
 await assert.rejects(kafka.trace(2 ** 53), /a safe integer/);
+await kafka.resetOffsets("billing", "orders");
+await kafka.resetOffsets("shipping", "payments", 1);
+assert.deepEqual((await kafka.trace(4)).map(({ groups }) => groups[0].committed), [0, 1]);
 await kafka.close();

@@ -152,6 +152,11 @@ export interface Kit {
   /** Waits until the group has committed all records, in `topic` or in all of its topics. */
   waitUntilConsumed(group: string, topic?: string, options?: WaitOptions): Promise<void>;
   /**
+   * Moves the offsets of a group without members, in all partitions of the topic.
+   * `to` is "start" (the default), "end", an offset, the last records (-10), an age ("5m") or a time in UTC.
+   */
+  resetOffsets(group: string, topic: string, to?: string | number | bigint): Promise<void>;
+  /**
    * Writes `count` random records (default: 10), as `pykbroker generate` does, and returns their number.
    * `rules` has a rule for each field. With a schema, no rule is needed.
    */

@@ -93,6 +93,10 @@ async def coordinator_hint(cluster: Cluster, group: str) -> str:
     return f"Broker {number} coordinates the group {group!r}, and was started separately: use its own HTTP port."
 
 
+async def no_such_group(cluster: Cluster, group: str) -> LookupError:
+    return LookupError(await coordinator_hint(cluster, group) or f"There is no group {group!r} on the running brokers.")
+
+
 async def blocking_transactions(cluster: Cluster, group: str) -> dict[str, list[str]]:
     """Returns the partitions for which an open transaction has offsets of the group, by transactional id."""
     pending = [row for rows in (await cluster.brokers.call_all(pending_offsets, group)).values() for row in rows]

@@ -63,6 +63,10 @@ func TestTraceInASnapshot(t *testing.T) {
 	if got := kafka.Trace(t, "4", pykbroker.Args{"names": []string{"key"}, "exact": true}); !reflect.DeepEqual(got, want[:1]) {
 		t.Errorf("got %+v with names", got)
 	}
+	kafka.ResetOffsets(t, "billing", "orders", "start")
+	if got := kafka.Trace(t, "4"); got[0].Groups[0].IsPast {
+		t.Errorf("got %+v after a reset", got)
+	}
 }
 
 func TestProject(t *testing.T) {

@@ -176,6 +176,8 @@ class KitTest {
                 "payments", 0, 0, 1015, 15L, List.of("orderId"), null, List.of(shipping), "{\"orderId\":4}", true);
             assertEquals(List.of(order, payment), kafka.trace("4"));
             assertEquals(List.of(order), kafka.trace("4", Map.of("names", List.of("key"), "exact", true)));
+            kafka.resetOffsets("billing", "orders", "start");
+            assertEquals(0L, kafka.trace("4").get(0).groups().get(0).committed());
         }
     }
 

@@ -2,23 +2,27 @@
 
 import time
 from collections.abc import Mapping
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from pykbroker.broker.coordinator.group.group_types import SHARE
 from pykbroker.broker.pending import give_way
-from pykbroker.broker.replica.list_offsets import CONSUMER, offset_for
-from pykbroker.errors import KafkaError
 from pykbroker.ids import TopicPartition
 from pykbroker.protocol.error_codes import ErrorCode
-from pykbroker.protocol.messages import alter_share_group_offsets as share
 from pykbroker.protocol.messages import delete_share_group_offsets, offset_delete
-from pykbroker.protocol.messages import offset_commit as commit
 from pykbroker.protocol.messages.delete_groups import DeleteGroupsRequest
 from pykbroker.text import words
 from pykbroker.workbench.admin.cluster import Cluster
 from pykbroker.workbench.admin.local_broker import LocalBroker
 from pykbroker.workbench.admin.operation import broker_call
-from pykbroker.workbench.admin.recent_clients import assigned_partitions
+from pykbroker.workbench.admin.records.group_offsets import (
+    LogRange,
+    Offsets,
+    check_codes,
+    require_no_assigned,
+    require_no_members,
+    store_offsets,
+    target_offsets,
+)
 from pykbroker.workbench.admin.records.group_progress import count_ranges, progress_of
 from pykbroker.workbench.admin.records.reader import PartitionReader
 from pykbroker.workbench.admin.records.scanner import Scanner
@@ -26,16 +30,14 @@ from pykbroker.workbench.serde import position as moments
 from pykbroker.workbench.state.model import READ_COMMITTED
 from pykbroker.workbench.state.previews import MoveBasis, outdated_move
 from pykbroker.workbench.state.progress import Change, Effect, Progress, finished_warnings
-from pykbroker.workbench.state.shift import Shift, Shifted, overwrite_problem, reset_warnings, shift_warnings
+from pykbroker.workbench.state.shift import Shift, Shifted, reset_warnings, shift_warnings
 from pykbroker.workbench.web.api.endpoint import endpoint
 from pykbroker.workbench.web.api.flow.group import Group
 from pykbroker.workbench.web.api.flow.sampling import Flow
 from pykbroker.workbench.web.api.flow.topic import Partition
 from pykbroker.workbench.web.api.groups.detail import find
 
-Offsets = dict[str, dict[int, int]]  # by topic and partition
 Partitions = dict[tuple[str, int], Partition]
-_COMMIT_BY_NAME = 9  # later versions of OffsetCommit take topic ids
 _MAX_PARTITIONS = 2000
 
 
@@ -85,41 +87,8 @@ async def shifted_offset(
 
 
 @broker_call
-async def offsets_at(local: LocalBroker, partitions: list[tuple[str, int]], timestamp: int) -> list[int]:
-    """Returns each partition's first offset at or after `timestamp`, or -1 if there is none."""
-    found = []
-    for key in partitions:
-        partition = local.broker.replicas.partition(TopicPartition(*key))
-        found.append(
-            offset_for(partition, timestamp, isolation_level=0, replica_id=CONSUMER, current_leader_epoch=-1).offset
-        )
-        await give_way()
-    return found
-
-
-@broker_call
-async def commit_offsets(local: LocalBroker, name: str, offsets: Offsets) -> None:
-    request = commit.OffsetCommitRequest(group_id=name)
-    for topic, wanted in offsets.items():
-        rows = [commit.OffsetCommitRequestPartition(partition_index=n, committed_offset=at) for n, at in wanted.items()]
-        request.topics.append(commit.OffsetCommitRequestTopic(name=topic, partitions=rows))
-    answer = await local.client.ask(request, _COMMIT_BY_NAME)
-    _check(*(row for topic in answer.topics for row in topic.partitions))
-
-
-@broker_call
-async def alter_share_offsets(local: LocalBroker, name: str, offsets: Offsets) -> None:
-    request, row_of = share.AlterShareGroupOffsetsRequest(group_id=name), share.AlterShareGroupOffsetsRequestPartition
-    for topic, wanted in offsets.items():
-        rows = [row_of(partition_index=number, start_offset=at) for number, at in wanted.items()]
-        request.topics.append(share.AlterShareGroupOffsetsRequestTopic(topic_name=topic, partitions=rows))
-    answer = await local.client.ask(request)
-    _check(answer, *(row for topic in answer.responses for row in topic.partitions))
-
-
-@broker_call
 async def delete(local: LocalBroker, name: str) -> None:
-    _check(*(await local.client.ask(DeleteGroupsRequest(groups_names=[name]))).results)
+    check_codes(*(await local.client.ask(DeleteGroupsRequest(groups_names=[name]))).results)
 
 
 @broker_call
@@ -130,21 +99,14 @@ async def delete_committed_offsets(local: LocalBroker, name: str, topic: str, nu
     entries = [entry for result in response.topics for entry in result.partitions]
     if any(entry.error_code == ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC for entry in entries):
         raise LookupError(f"A member of {words.name(name)} subscribes to {topic}. Stop it first.")
-    _check(response, *entries)
+    check_codes(response, *entries)
 
 
 @broker_call
 async def delete_share_offsets(local: LocalBroker, name: str, topic: str) -> None:
     topics = [delete_share_group_offsets.DeleteShareGroupOffsetsRequestTopic(topic)]
     response = await local.client.ask(delete_share_group_offsets.DeleteShareGroupOffsetsRequest(name, topics))
-    _check(response, *response.responses)
-
-
-def _check(*rows: Any) -> None:
-    for row in rows:
-        if row.error_code:
-            code = ErrorCode(row.error_code)
-            raise KafkaError(code, getattr(row, "error_message", None) or f"The coordinator answered {code.name}.")
+    check_codes(response, *response.responses)
 
 
 async def _coordinated(cluster: Cluster, name: str) -> tuple[Group, int]:
@@ -155,17 +117,6 @@ async def _coordinated(cluster: Cluster, name: str) -> tuple[Group, int]:
             f"The coordinator of {words.name(name)} is not available. Try again when another broker has taken over."
         )
     return group, group.coordinator
-
-
-async def _stopped(cluster: Cluster, name: str, deed: str) -> tuple[Group, int]:
-    """Works like _coordinated(), but also raises LookupError if the group has members."""
-    group, coordinator = await _coordinated(cluster, name)
-    if members := group.state.members:
-        raise LookupError(
-            f"Group {words.name(name)} has {words.count(len(members), 'active member')}, and Kafka {deed} only while "
-            f"it has none. Stop {words.names(member.client or member.host for member in members)} first."
-        )
-    return group, coordinator
 
 
 async def _partitions(cluster: Cluster, wanted: Mapping[str, list[int] | None]) -> Partitions:
@@ -220,24 +171,6 @@ async def _standings(cluster: Cluster, group: Group, partitions: Partitions) -> 
     return standings
 
 
-async def _targets(
-    cluster: Cluster, partitions: dict[TopicPartition, _Standing], to: moments.Position
-) -> dict[TopicPartition, int]:
-    if to.kind != "time":
-        return {key: to.within(partition.basis.start, partition.basis.end) for key, partition in partitions.items()}
-    targets = {key: partition.basis.end for key, partition in partitions.items()}
-    led = {
-        number: [key for key, partition in partitions.items() if partition.leader == number]
-        for number in cluster.brokers.ids
-    }
-    for leader, keys in led.items():
-        found = (
-            await cluster.brokers.call(leader, offsets_at, [(topic, n) for topic, n in keys], to.number) if keys else []
-        )
-        targets |= {key: offset for key, offset in zip(keys, found, strict=True) if 0 <= offset < targets[key]}
-    return targets
-
-
 async def _add_moves(
     cluster: Cluster,
     plan: OffsetPlan,
@@ -255,11 +188,6 @@ async def _add_moves(
         basis = standings[key].basis
         plan.moves.append(OffsetMove(*key, basis.offset, new, again, skipped, is_exact, basis, if_committed))
     plan.warnings.extend(finished_warnings((moves[key][0], own) for key, own in changed.items()))
-
-
-async def _require_no_assigned(cluster: Cluster, name: str, partitions: list[TopicPartition] | None = None) -> None:
-    if problem := overwrite_problem(name, await assigned_partitions(cluster, name), partitions):
-        raise LookupError(f"Nothing was changed, because {problem}")
 
 
 @endpoint("GET", "/api/groups/plan")
@@ -282,7 +210,8 @@ async def plan_offsets(
     position = moments.parse(to, time.time(), utc_offset, utc_offset_changes, plan.warnings.append)
     group = await find(cluster, name, fresh=True)
     standings = await _standings(cluster, group, await _chosen(cluster, group, topic, partition))
-    targets = await _targets(cluster, standings, position)
+    logs = {key: LogRange(own.leader, own.basis.start, own.basis.end) for key, own in standings.items()}
+    targets = await target_offsets(cluster, logs, position)
     for key, new in targets.items():
         plan.offsets.setdefault(key.topic, {})[key.partition] = new
     plan.warnings.extend(reset_warnings(position, targets, {key: own.basis.end for key, own in standings.items()}))
@@ -324,8 +253,9 @@ async def set_offsets(cluster: Cluster, name: str, offsets: Offsets, shown: tupl
     if any(offset < 0 for rows in offsets.values() for offset in rows.values()):
         raise ValueError("The offset must be 0 or more.")
     keys = [TopicPartition(topic, number) for topic, rows in offsets.items() for number in rows]
-    await _require_no_assigned(cluster, name, keys)
-    group, coordinator = await _stopped(cluster, name, "sets a group's offsets")
+    await require_no_assigned(cluster, name, keys)
+    group, coordinator = await _coordinated(cluster, name)
+    require_no_members(group.state)
     await _partitions(cluster, {topic: list(rows) for topic, rows in offsets.items()})
     if shown:
         numbers: dict[str, list[int]] = {}
@@ -336,9 +266,7 @@ async def set_offsets(cluster: Cluster, name: str, offsets: Offsets, shown: tupl
             key = TopicPartition(move.topic, move.partition)
             if change := outdated_move(name, key, move.new, move.basis, standings[key].basis):
                 raise LookupError(f"Nothing was changed, because {change}. Check the new preview, then confirm.")
-    await cluster.brokers.call(
-        coordinator, alter_share_offsets if group.state.type == SHARE else commit_offsets, name, offsets
-    )
+    await store_offsets(cluster, coordinator, group.state, offsets)
     group.offsets_were_set()
     await cluster.part(Flow).picture(fresh=True)
 
@@ -346,8 +274,9 @@ async def set_offsets(cluster: Cluster, name: str, offsets: Offsets, shown: tupl
 @endpoint("POST", "/api/groups/delete")
 async def delete_group(cluster: Cluster, name: str) -> None:
     """Deletes a group without members, and its offsets."""
-    await _require_no_assigned(cluster, name)
-    _, coordinator = await _stopped(cluster, name, "deletes a group")
+    await require_no_assigned(cluster, name)
+    group, coordinator = await _coordinated(cluster, name)
+    require_no_members(group.state, "deletes a group")
     await cluster.brokers.call(coordinator, delete, name)
     await cluster.part(Flow).picture(fresh=True)
 
@@ -359,9 +288,9 @@ async def delete_topic_offsets(cluster: Cluster, name: str, topic: str) -> None:
     if not (numbers := list(group.state.offsets.get(topic, ()))):
         raise LookupError(f"Group {words.name(name)} has no offsets for {words.name(topic)}.")
     if group.state.type == SHARE:
-        await _stopped(cluster, name, "deletes a share group's offsets")
+        require_no_members(group.state, "deletes a share group's offsets")
         await cluster.brokers.call(coordinator, delete_share_offsets, name, topic)
     else:
-        await _require_no_assigned(cluster, name, [TopicPartition(topic, number) for number in numbers])
+        await require_no_assigned(cluster, name, [TopicPartition(topic, number) for number in numbers])
         await cluster.brokers.call(coordinator, delete_committed_offsets, name, topic, numbers)
     await cluster.part(Flow).picture(fresh=True)

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from pykbroker.ids import TopicPartition
 from pykbroker.workbench.admin.cluster import Cluster
-from pykbroker.workbench.admin.groups import coordinator_hint
+from pykbroker.workbench.admin.groups import no_such_group
 from pykbroker.workbench.admin.records.group_progress import progress_of
 from pykbroker.workbench.state import model
 from pykbroker.workbench.state.model import Subtopology
@@ -79,9 +79,7 @@ class GroupDetail(NamedTuple):
 
 async def find(cluster: Cluster, name: str, *, fresh: bool = False) -> Group:
     if (found := (await cluster.part(Flow).picture(fresh=fresh)).groups.get(name)) is None:
-        raise LookupError(
-            await coordinator_hint(cluster, name) or f"There is no group {name!r} on the running brokers."
-        )
+        raise await no_such_group(cluster, name)
     return found
 
 

@@ -86,7 +86,7 @@ def greet(
 def show_commands(path: str) -> None:
     """Prints the commands that read the copy of --snapshot."""
     say(f"This is a temporary copy of {shown(path)}, in which nothing expires. To look into it:", sys.stderr)
-    for line in ("trace ID", 'sql "show tables"', "groups"):
+    for line in ("trace ID", "sql", "groups"):
         say(f"  {directed(f'`pykbroker {line}`').strip('`')}", sys.stderr)
 
 

@@ -33,7 +33,7 @@ def start_of_copy(options: Namespace) -> Iterator[Start]:
     _check(options)
     start = read_start(Namespace(**{**vars(options), "ephemeral": True}), None)
     options, project = start.options, start.project
-    options.snapshot = find_snapshot(options.snapshot, project and str(project.path), [curdir])
+    options.snapshot = find_snapshot(options.snapshot, str(project.path) if project else None, [curdir])
     options.port, options.http_port = options.port or 0, options.http_port or 0
     options.settings = [*_NO_EXPIRY, *options.settings]
     with interruptible(), temporary_directory() as folder:

@@ -153,7 +153,7 @@ export interface Kit {
   waitUntilConsumed(group: string, topic?: string, options?: WaitOptions): Promise<void>;
   /**
    * Moves the offsets of a group without members, in all partitions of the topic.
-   * `to` is "start" (the default), "end", an offset, the last records (-10), an age ("5m") or a time in UTC.
+   * `to` is "start" (the default), "end", an offset, the last records (-10), an age ("5m") or a time.
    */
   resetOffsets(group: string, topic: string, to?: string | number | bigint): Promise<void>;
   /**

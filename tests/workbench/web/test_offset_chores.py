@@ -71,3 +71,18 @@ def test_a_glob_leaves_out_internal_topics_and_warns_of_side_effects(kafka, api)
     assert "compacted is compacted" in compacted.warnings[0]
     assert "open has an open transaction" in unfinished.warnings[0]
     assert plain[:3] == ("plain", (0, True, 0), [])
+
+
+def test_the_kit_resets_the_offsets_of_a_stopped_group(kafka, api):
+    stopped_group(api, "g", 3, 4)
+    for to, offset in ("end", 10), (-2, 8), (5, 5), ("@0", 0), (99, 10):
+        kafka.reset_offsets("g", "g", to)
+        assert kafka.committed("g", "g") == {0: offset, 1: offset}
+    for group, topic, problem in ("typo", "g", "no group 'typo'"), ("g", "typo", "no topic"):
+        with pytest.raises(LookupError, match=problem):
+            kafka.reset_offsets(group, topic)
+    with member(api, "g", "g", group_protocol="consumer"):
+        eventually(lambda: kafka._call(describe_group, "g").members)
+        with pytest.raises(LookupError, match="has 1 active member"):
+            kafka.reset_offsets("g", "g")
+    assert kafka.committed("g", "g") == {0: 10, 1: 10}

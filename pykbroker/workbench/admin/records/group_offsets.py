@@ -1,5 +1,6 @@
 """Resets a group's offsets, for the kit and the page. It sends Kafka's requests, so the coordinator validates them."""
 
+import time
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
@@ -36,10 +37,10 @@ class LogRange(NamedTuple):
 async def reset_offsets(cluster: Cluster, group: str, topic: str, to: str = "start") -> None:
     """Moves a group's offsets in all partitions of a topic, as `pykbroker groups reset` does.
 
-    `to`: start, end, an offset (1200), the last records of each partition (-10), an age (5m) or a time in UTC.
+    `to`: start, end, an offset (1200), the last records of each partition (-10), an age (5m) or a time.
     It fails if the group does not exist, or has members.
     """
-    position = parse(to, await cluster.brokers.call_any(broker_time), 0)
+    position = parse(to, time.time(), None)
     if (described := (await describe_topics(cluster, [topic])).get(topic)) is None:
         raise LookupError(await no_such_topic(cluster, topic))
     logs = {}
@@ -53,11 +54,6 @@ async def reset_offsets(cluster: Cluster, group: str, topic: str, to: str = "sta
     await require_no_assigned(cluster, group, list(logs))
     require_no_members(state)
     await store_offsets(cluster, coordinator, state, by_topic(await target_offsets(cluster, logs, position)))
-
-
-@broker_call
-async def broker_time(local: LocalBroker) -> float:
-    return local.broker.clock.wall_ms() / 1000
 
 
 async def target_offsets(

@@ -12,7 +12,9 @@ from types import SimpleNamespace
 import pytest
 
 from pykbroker.cli.main import main
-from pykbroker.testing import KafkaBroker
+from pykbroker.cli.serve.main import parser
+from pykbroker.cli.serve.snapshot import start_of_copy
+from pykbroker.testing import ConfigError, KafkaBroker
 from pykbroker.workbench.discovery.projects import default_candidates, project_brokers
 from tests.support.golden_data import golden_path
 from tests.support.group_clients import stopped_group
@@ -24,7 +26,7 @@ RELEASED = str(golden_path("released", "8", "snapshot.zip"))
 AUTHORIZER = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
 PROJECT = f"""
 settings = {{ "node.id" = 5, "authorizer.class.name" = "{AUTHORIZER}" }}
-topics.orders = {{ partitions = 3, records = "missing.csv", key_type = "integer" }}
+topics.orders = {{ partitions = 3, records = "orders.csv", key_type = "integer" }}
 topics.added = {{}}
 """
 
@@ -57,6 +59,7 @@ def test_the_project_gives_only_its_types_and_nothing_expires(tmp_path, capfd):
         stopped_group(SimpleNamespace(bootstrap=kafka.bootstrap_servers), "billing", 1, topic="orders")
         file = save(kafka, tmp_path / "bug.zip")
     (tmp_path / "pykbroker.toml").write_text(PROJECT)
+    (tmp_path / "orders.csv").write_text("id\n1\n")
     eager = {"KAFKA_LOG_INITIAL_TASK_DELAY_MS": "0", "KAFKA_LOG_RETENTION_CHECK_INTERVAL_MS": "1"}
     with opened(file, tmp_path, signal.SIGINT, **eager) as copy:
         for command, expected in zip(copy.commands, ("billing past", "orders", "billing"), strict=True):
@@ -91,7 +94,7 @@ def test_a_secured_cluster_with_a_killed_broker_opens_without_credentials(tmp_pa
         ([RELEASED, "--set=log.dirs=data"], "leave out --set log.dirs"),
     ],
 )
-def test_a_wrong_file_or_option_is_rejected(arguments, problem, tmp_path):
-    command = [sys.executable, "-m", "pykbroker", "--snapshot", *arguments]
-    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=60, check=False)
-    assert (done.returncode, problem in done.stderr) == (2, True)
+def test_a_wrong_file_or_option_is_rejected(arguments, problem):
+    options = parser().parse_args(["--no-project", "--snapshot", *arguments])
+    with pytest.raises(ConfigError, match=problem), start_of_copy(options):
+        pass

@@ -65,8 +65,8 @@ def test_the_project_gives_only_its_types_and_nothing_expires(tmp_path, capfd):
         for command, expected in zip(copy.commands, ("billing past", "orders", "billing"), strict=True):
             assert main(command) == 0
             assert expected in capfd.readouterr().out
-        assert main(["consume", "orders", "--json", "--until", "end", "-b", copy.bootstrap]) == 0
-        assert json.loads(capfd.readouterr().out)["key"] == 7
+        assert main([*copy.commands[1], "--json", "select _key from orders"]) == 0
+        assert json.loads(capfd.readouterr().out) == {"_key": 7}
         assert (copy.call("topics"), copy.call("describe_topic", topic="orders")["partitions"]) == (["orders"], 1)
         assert [copy.bootstrap] not in [broker.addresses for broker in (*default_candidates(), *project_brokers())]
     assert not (tmp_path / ".pykbroker").exists()

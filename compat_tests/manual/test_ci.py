@@ -21,14 +21,18 @@ def workflow() -> str:
     return block.content
 
 
-def git_source(folder: Path) -> str:
-    """Commits the working tree to a new repository, and returns its `git+URL@COMMIT`."""
-    clone(folder)
+def commit_all(folder: Path) -> str:
+    """Commits the folder to a new repository, and returns the commit."""
     git = ["git", "-c", "user.name=Test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false"]
     for arguments in (["init", "-q"], ["add", "."], ["commit", "-qm", "Test"]):
         subprocess.run([*git, *arguments], cwd=folder, check=True)
-    commit = subprocess.check_output([*git, "rev-parse", "HEAD"], cwd=folder, encoding="ascii").strip()
-    return f"git+{folder.as_uri()}@{commit}"
+    return subprocess.check_output([*git, "rev-parse", "HEAD"], cwd=folder, encoding="ascii").strip()
+
+
+def git_source(folder: Path) -> str:
+    """Commits the working tree to a new repository, and returns its `git+URL@COMMIT`."""
+    clone(folder)
+    return f"git+{folder.as_uri()}@{commit_all(folder)}"
 
 
 def lint(text: str) -> tuple[int, str]:
@@ -59,6 +63,10 @@ def test_the_commands_of_the_workflow_run_a_projects_tests(tmp_path: Path) -> No
     source = git_source(tmp_path / "repository")
     project.mkdir()
     (project / "requirements.txt").write_text("pytest\nkafka-python\n", "utf-8")
+    (project / "pykbroker.toml").write_text('subjects = { prices-value = "price.avsc" }', "utf-8")
+    (project / "price.avsc").write_text('"double"', "utf-8")
+    subprocess.run(["git", "update-ref", "refs/remotes/origin/main", commit_all(project)], cwd=project, check=True)
+    _, _, install, check, test, upload = yaml.safe_load(workflow())["jobs"]["test"]["steps"]
     example = next(block for block in blocks(MANUAL / "testing.md") if block.kind == "file")
     with consecutive_ports(8) as port, Person(project, port) as person:
         person.follow(example, {})
@@ -66,7 +74,14 @@ def test_the_commands_of_the_workflow_run_a_projects_tests(tmp_path: Path) -> No
         del person.environment["PYTHONPATH"]
         person.run([sys.executable, "-m", "venv", str(python)])
         person.environment["PATH"] = f"{python / 'bin'}:{person.environment['PATH']}"
-        for step in yaml.safe_load(workflow())["jobs"]["test"]["steps"]:
-            if "run" in step:
-                person.run(["bash", "-e", "-c", step["run"].replace("SOURCE", source)])
-    assert "1 passed" in person.printed
+        person.environment["GITHUB_BASE_REF"] = "main"
+        for step in install, check, test:
+            person.run(["bash", "-e", "-c", step["run"].replace("SOURCE", source)])
+        assert "1 passed" in person.printed
+
+        (project / "price.avsc").write_text('"string"', "utf-8")
+        (project / "test_failure.py").write_text("def test_failure(kafka):\n    assert False\n", "utf-8")
+        for step, expected in (check, "incompatible: prices-value"), (test, "1 failed"):
+            person.run(["bash", "-c", f"{step['run'].strip()}; test $? = 1"])
+            assert expected in person.printed
+    assert len(list((project / upload["with"]["path"]).glob("*.zip"))) == 1

@@ -19,6 +19,7 @@ _REMOVAL = "cluster remove"
 _CLIENTS = ("topics", "groups", _REMOVAL, *_WITH_REGISTRY)
 _OF_PROJECT = ("up", "down", "restart", "reset", "status", "apply", "logs", "env")
 _SELECTING = {"-b", "--bootstrap", "--bootstrap-server", "-F", "--url", "--project", "--no-project", "--data-dir"}
+_SELECTING.add("--against")  # it needs no broker
 _WORD = r"""(?:'[^']*'|"[^"]*"|[^ `'"])++"""
 
 

@@ -3,6 +3,7 @@
 Each side is read as `up` reads it, and is registered in a registry in memory. Each revision is compared on its own.
 """
 
+import os
 import re
 from argparse import Namespace
 from collections.abc import Iterator, Sequence
@@ -14,7 +15,7 @@ from typing import NamedTuple
 from pykbroker.broker.config.errors import ConfigError
 from pykbroker.cli.client.screen import Failure, UsageError, warn
 from pykbroker.cli.common.output import as_json
-from pykbroker.cli.schemas import doubts
+from pykbroker.cli.schemas.doubts import main_type_name
 from pykbroker.cli.schemas.include_folders import projects_of, read_as_project, schemas_of
 from pykbroker.cli.schemas.revision import Revision
 from pykbroker.text import words
@@ -73,14 +74,15 @@ class _Change(NamedTuple):
     change: str  # new, changed, unchanged or removed
     problems: Sequence[str] = ()
     changes_of_meaning: Sequence[str] = ()
+    old_subject: str | None = None  # if the subject was compared with another one
 
 
 def run(options: Namespace) -> None:
     try:
         new = _working_side(options)
         rejected = {subject for name in dict.fromkeys(options.against) for subject in _check(options, new, name)}
-    except (ConfigError, FileError, RegistryError) as error:
-        raise Failure(str(error)) from None
+    except (ConfigError, FileError, RegistryError, Failure) as error:
+        raise UsageError(str(error)) from None
     if rejected:
         raise Failure(f"the registry would reject {words.count(len(rejected), 'schema')}")
 
@@ -92,7 +94,8 @@ def _working_side(options: Namespace) -> _Side:
             raise UsageError(f"there is no {FILE_NAME} here. Run this in a project, or name a schema file or a folder")
         return _Side(projects[0], schemas_of(projects[0], options.proto_path, warn, is_strict=options.strict), [])
     read = partial(files.read, list(map(Path, options.names)), cache(warn), options.subject, is_strict=options.strict)
-    chosen, schemas = read_as_project(options, options.names, read, is_strict=True)
+    chosen, schemas = read_as_project(options, options.names, read, is_strict=options.strict)
+    schemas = schemas or [[] for _ in projects]  # --no-strict accepts a project whose schemas cannot be read
     pairs, paths = list(zip(projects, schemas, strict=True)), {entry.path for entry in chosen}
     owners = [pair for pair in pairs if any(entry.path in paths for entry in pair[1])]
     own_subjects = [entry.subject for entry in chosen if not entry.saved]
@@ -114,7 +117,8 @@ def _old_project(options: Namespace, project: Project, revision: Revision) -> Pr
         # A downloaded or external include folder is in no revision, so both sides share it.
         shared = [folder for folder in project.proto_path if not revision.same_place(folder)]
         kept = [folder for folder in old.proto_path if folder.is_dir()]
-        old = old._replace(proto_path=(*kept, *(shared if len(kept) < len(old.proto_path) else ())))
+        mapped = {subject: file for subject, file in old.subjects.items() if os.path.lexists(file)}
+        old = old._replace(subjects=mapped, proto_path=(*kept, *(shared if len(kept) < len(old.proto_path) else ())))
     if options.proto_path:
         old = old._replace(proto_path=_include_folders(options.proto_path, revision))
     return old._replace(schemas=old.schemas if old.schemas and _has_schemas(old.schemas) else None)
@@ -131,11 +135,22 @@ def _has_schemas(path: Path) -> bool:
 def _old_side(options: Namespace, new: _Side, revision: Revision) -> _Side:
     project = new.project and _old_project(options, new.project, revision)
     folders = project.proto_path if project else _include_folders(options.proto_path or (), revision)
-    chosen = others = schemas_of(project, (), is_absolute=True) if project else []
+    try:
+        chosen = others = schemas_of(project, (), is_absolute=True) if project else []
+    except FileError as error:
+        if options.strict or not options.names:
+            raise
+        warn(f"the subjects and imports of {revision.name} are unknown: {revision.shown(error)}")
+        others = []
+    read = partial(files.read, warn=lambda _: None, search=ProtoPath(folders), is_strict=False, projects=[others])
     if options.names:
         paths = [path for name in options.names if (path := revision.locate(Path(name))) and _has_schemas(path)]
-        search = ProtoPath(folders)
-        chosen = files.read(paths, lambda _: None, options.subject, search, is_strict=False, projects=[others])
+        chosen = read(paths, subject=options.subject)
+    known, known_files = {each.subject for each in chosen + others}, {each.path.resolve() for each in chosen + others}
+    for subject, file in new.paths.items():  # a file may have been no subject in the revision
+        if subject not in known and (path := revision.same_place(file)) and path.resolve() not in known_files:
+            others = others + (added := [each for each in read([path], subject=subject) if each.subject not in known])
+            known.update(each.subject for each in added)
     imported = {subject for entry in chosen + others for subject in entry.references.values()}
     for entry in chosen + others:
         if entry.subject not in imported and not entry.path.resolve().is_relative_to(revision.copy):
@@ -152,26 +167,27 @@ def _check(options: Namespace, new: _Side, name: str) -> list[str]:
         revision.check_submodules(new.paths.values())
         try:
             old = _old_side(options, new, revision)
-            old.register(edited := _edited(old, new))
+            revision.check_sparse(old.paths.values())
+            edited, predecessors = _edited(old, new), _predecessors(old, new, revision)
+            old.register(edited | {*predecessors.values()})
         except (ConfigError, FileError) as error:
             problem = words.ended(revision.shown(error))
             raise UsageError(f"cannot read the schemas of {name}: {problem} Or give another revision") from None
         new.register(edited)
-        changes = list(_changes(old, new, edited, revision))
+        changes = list(_changes(old, new, edited, predecessors, revision))
         if not changes:
             advice = f"Set `schemas` or `subjects` in {FILE_NAME}, or name a schema file or a folder"
             raise UsageError(f"nothing was compared, because neither the project nor {name} has a schema. {advice}")
         added = {change.subject for change in changes if change.change == "new"}
+        is_compared = any(change.change.endswith("changed") for change in changes)
+        if is_compared and not options.names:  # a mapped file may be generated
+            added -= {entry.subject for entry in new.chosen if entry.is_mapped}
         if own := added - {subject for entry in new.chosen for subject in entry.references.values()}:
             revision.check_versioned(new.paths[subject] for subject in sorted(own))
         _print(options, changes, old, new, revision)
-        if added and not options.subject:
-            known = [entry.subject for entry in old.entries]
-            doubts.report(doubts.find(in_memory(old.state), new.chosen, known, [new.entries]), is_strict=options.strict)
-        gone = [str(path) for path in revision.vanished if path.suffix.lower() in suffixes]
-        if gone and options.strict and added and added >= new.paths.keys():
-            problem = f"nothing was compared, because all subjects are new, but {name} also has {words.names(gone)}"
-            raise UsageError(f"{problem}. If no schema was renamed, add --no-strict")
+        if old.paths and options.strict and not is_compared:
+            problem = f"nothing was compared, because no subject of {name} is left"
+            raise UsageError(f"{problem}. If you meant to remove them all, add --no-strict")
     return [change.subject for change in changes if change.problems]
 
 
@@ -185,23 +201,40 @@ def _edited(old: _Side, new: _Side) -> set[str]:
     return edited
 
 
-def _changes(old: _Side, new: _Side, edited: set[str], revision: Revision) -> Iterator[_Change]:
+def _predecessors(old: _Side, new: _Side, revision: Revision) -> dict[str, str]:
+    """Maps each subject that the revision lacks to that of the same file, or to a removed one with the same type."""
+    before, after = ({entry.subject for entry in side.entries} for side in (old, new))
+    by_file = {entry.path.resolve(): entry.subject for entry in old.entries}
+    by_type = {main_type_name(entry): entry.subject for entry in old.entries if entry.subject not in after}
+    by_type.pop(None, None)
+    result = {}
+    for entry in (entry for entry in new.chosen if entry.subject not in before):
+        path = revision.same_place(entry.path)
+        if subject := (path and by_file.get(path.resolve())) or by_type.get(main_type_name(entry)):
+            result[entry.subject] = subject
+    return result
+
+
+def _changes(
+    old: _Side, new: _Side, edited: set[str], predecessors: dict[str, str], revision: Revision
+) -> Iterator[_Change]:
     config = {settings.LEVEL: new.level}
     for subject, path in new.paths.items():
         if subject not in edited:
             yield _Change(subject, str(path), "unchanged")
         elif (version := new.state.latest(subject)) is None:  # a cloned subject that was deleted
             continue
-        elif (previous := old.state.latest(subject)) is None:
+        elif (previous := old.state.latest(predecessors.get(subject, subject))) is None:
             yield _Change(subject, str(path), "new")
         elif old.whole(previous) == new.whole(version):
             yield _Change(subject, str(path), "unchanged")
         else:
-            schema, earlier = new.state.parser.stored(version), old.state.newest_first(subject)
+            schema, earlier = new.state.parser.stored(version), old.state.newest_first(predecessors.get(subject, subject))
             problems = sentences(compatibility.problems(old.state, config, version.content, schema, earlier))
             hazards = [] if problems else compatibility.hazards(old.state, schema, previous)
             name = partial(re.compile(rf"\b[Vv]ersion {previous.version}\b").sub, lambda _: revision.name)
-            yield _Change(subject, str(path), "changed", list(map(name, problems)), list(map(name, hazards)))
+            problems, hazards = list(map(name, problems)), list(map(name, hazards))
+            yield _Change(subject, str(path), "changed", problems, hazards, predecessors.get(subject))
     for subject, path in old.paths.items():
         if subject in edited and old.state.latest(subject) and not new.state.latest(subject):
             yield _Change(subject, revision.shown(path), "removed")
@@ -214,9 +247,10 @@ def _print(options: Namespace, changes: list[_Change], old: _Side, new: _Side, r
         print(as_json(facts | verdict | {"subjects": [change._asdict() for change in changes]}))
         return
     lines = [f"The compatibility level has changed from {old.level} to {new.level}."] * (old.level != new.level)
-    for subject, file, change, problems, hazards in changes:
+    for subject, file, change, problems, hazards, old_subject in changes:
         if change != "unchanged":
-            lines.append(f"{'incompatible' if problems else change}: {words.name(subject)} ({file})")
+            origin = f", compared with {words.name(old_subject)}" if old_subject else ""
+            lines.append(f"{'incompatible' if problems else change}: {words.name(subject)} ({file}){origin}")
             lines += [f"  {problem}" for problem in problems]
             lines += [f"  Warning: this changes the meaning of existing records. {hazard}" for hazard in hazards]
     count = words.count(sum(change.change.endswith("changed") for change in changes), "subject")

@@ -53,6 +53,8 @@ class Revision:
         self.name, self.copy, self._wanted = name, copy, wanted
         self.root = Path(_text(start, "rev-parse", "--show-toplevel")).resolve()
         if (commit := _commit(self.root, name)) is None:
+            if _commit(self.root, remote := f"origin/{name}"):
+                raise UsageError(f"git does not know the revision {words.name(name)}. Did you mean {remote}?")
             if _text(self.root, "rev-parse", "--is-shallow-repository") == "true":
                 advice = "Give actions/checkout `fetch-depth: 0`, or run "
                 advice += "`git fetch --unshallow origin '+refs/heads/*:refs/remotes/origin/*'`"
@@ -140,6 +142,14 @@ class Revision:
             if any(map(path.resolve().is_relative_to, self._missing_submodules)):
                 problem = f"{path} is in a submodule that lacks the commit that {self.name} uses"
                 raise UsageError(f"{problem}. Run `git fetch` in the submodule, with --unshallow if it is shallow")
+
+    def check_sparse(self, copies: Iterable[Path]) -> None:
+        """Raises UsageError if a sparse checkout leaves one of these files of the copy out of the working tree."""
+        if gone := set(copies).intersection(self.copy / path for path in self.vanished):
+            for line in _text(self.root, "ls-files", "-t", "-z").split("\0"):
+                if line.startswith("S ") and self.copy / line[2:] in gone:
+                    problem = f"{line[2:]} cannot be compared, because the sparse checkout leaves it out"
+                    raise UsageError(f"{problem}. Add its folder with `git sparse-checkout add`")
 
     def check_versioned(self, paths: Iterable[Path]) -> None:
         """Raises UsageError for a file that would be new in every comparison."""

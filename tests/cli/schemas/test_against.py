@@ -157,6 +157,13 @@ def cloned(*texts):
     return PROJECT | {f"schemas/{name}": text for name, text in folder_files(saved).items()}
 
 
+def mapping(subject, text, path="schemas/order.avsc"):
+    return USERS | {"pykbroker.toml": f'schemas = "schemas"\nsubjects = {{ {subject} = "{path}" }}', path: text}
+
+
+USERS = PROJECT | {"schemas/users-value.avsc": record("User")}
+GENERATED = mapping("gen-value", record("Gen"), "target/gen.avsc") | {".gitignore": "target"}
+INVALID = PROJECT | {"schemas/bad-value.avsc": "{"}
 MOVED = "kafka/orders-value.avsc"
 MAPPED = {"pykbroker.toml": 'subjects = { orders-value = "order.schema" }'}
 # The files of the revision and of the working tree, and the arguments. Each has an incompatible orders-value.
@@ -177,6 +184,13 @@ LAYOUTS = {
         PROJECT | {ORDERS: BROKEN},
         "",
     ),
+    "a newly mapped subject": (PROJECT | {"schemas/order.avsc": OLD}, mapping("orders-value", BROKEN), ""),
+    "a renamed mapped subject": (mapping("sales-value", OLD), mapping("orders-value", BROKEN), ""),
+    "a mapped file that was no subject": (USERS | {"a.avsc": OLD}, mapping("orders-value", BROKEN, "a.avsc"), ""),
+    "a renamed file": (USERS | {"schemas/order.avsc": OLD}, USERS | {ORDERS: BROKEN}, ""),
+    "a renamed file that is named": (USERS | {"schemas/order.avsc": OLD}, USERS | {ORDERS: BROKEN}, ORDERS),
+    "a generated file": (GENERATED | {ORDERS: OLD}, GENERATED | {ORDERS: BROKEN}, ""),
+    "an invalid file elsewhere": (INVALID | {ORDERS: OLD}, INVALID | {ORDERS: BROKEN}, f"{ORDERS} --no-strict"),
     "a clone": (cloned(OLD), cloned(OLD) | {ORDERS: BROKEN}, ""),
     "a newer clone": (cloned(OLD), cloned(OLD, BROKEN), ""),
     "another suffix": (MAPPED | {"order.schema": OLD}, MAPPED | {"order.schema": BROKEN}, ""),
@@ -200,6 +214,21 @@ def test_a_breaking_change_is_found_in_each_layout(case, check):
     git("rm", "-rq", ".")
     write(new)
     assert "incompatible: orders-value" in check(1, f"{given} --against main")
+
+
+def test_harmless_changes_of_subjects_pass(check):
+    commit(USERS | {"schemas/money.avsc": record("Money")})
+    write({ORDERS: record("Order", "Money"), "schemas/Shipped.avsc": record("Shipped")})
+    assert "compared with money" in check(0)
+    commit({})
+    os.remove(ORDERS)
+    assert "removed: orders-value" in check(0)
+
+
+def test_a_sparse_checkout_removes_no_subject(check):
+    commit(USERS | {"schemas/shop/orders-value.avsc": OLD})
+    git("sparse-checkout", "set", "schemas/other")
+    assert "sparse checkout" in check(2)
 
 
 def test_links_lead_to_the_files_of_their_own_side(check):
@@ -247,13 +276,17 @@ def test_it_does_not_pass_without_a_comparison(check, monkeypatch):
     commit({})
     for revision in ("mian", "--output=file", "--all", "", "main..main", "main:schemas"):
         assert "git does not know the revision" in check(2, f"--against={revision}")
-    os.rename(ORDERS, "schemas/odrers-value.avsc")
-    assert "probably belongs to orders-value" in check(1)
-    os.rename("schemas/odrers-value.avsc", "schemas/sales-value.avsc")
-    assert "all subjects are new" in check(2)
+    git("update-ref", "refs/remotes/origin/trunk", "main")
+    assert "Did you mean origin/trunk?" in check(2, "--against trunk")
+    for name in (ORDERS, "pykbroker.toml"):
+        write({name: "{"})
+        assert name in check(2)
+        git("checkout", "-q", name)
+    write({"pykbroker.toml": ""})
+    assert "no subject of main is left" in check(2)
     check(0, "--against main --no-strict")
-    commit({ORDERS: "{"})
-    os.remove(ORDERS)
+    commit(PROJECT | {ORDERS: "{"})
+    write({ORDERS: OLD})
     assert f"cannot read the schemas of main: main:{ORDERS}" in check(2)
     shutil.rmtree(".git")
     assert "needs a git clone" in check(2)
@@ -262,10 +295,11 @@ def test_it_does_not_pass_without_a_comparison(check, monkeypatch):
 
 
 def test_a_run_rejects_a_comparison_of_files_with_themselves(check):
-    write(PROJECT | {ORDERS: OLD, "new/orders-value.avsc": record("Order")})
-    steps = ["check schemas", 'check schemas --registry "$SCHEMA_REGISTRY_URL"', "register new", "check new"]
+    write(PROJECT | {ORDERS: OLD, "new/orders-value.avsc": record("Order"), "copy/orders-value.avsc": OLD})
+    steps = ["check schemas", 'check schemas --registry "$SCHEMA_REGISTRY_URL"', "check copy"]
+    steps += ["register new", "check new"]
     script = "".join(f'"$0" -m pykbroker schemas {step} >&2; echo $?;' for step in steps)
     command = [sys.executable, "-m", "pykbroker", "run", "--", "sh", "-c", script, sys.executable]
     done = subprocess.run(command, capture_output=True, encoding="utf-8", check=True)
-    assert done.stdout.split() == ["2", "2", "0", "0"], done.stderr
-    assert "--against" in done.stderr
+    assert done.stdout.split() == ["2", "2", "0", "0", "0"], done.stderr
+    assert done.stderr.count("--against origin/main`") == 2

@@ -3,7 +3,6 @@
 Each side is read as `up` reads it, and is registered in a registry in memory. Each revision is compared on its own.
 """
 
-import os
 import re
 from argparse import Namespace
 from collections.abc import Iterator, Sequence
@@ -117,8 +116,7 @@ def _old_project(options: Namespace, project: Project, revision: Revision) -> Pr
         # A downloaded or external include folder is in no revision, so both sides share it.
         shared = [folder for folder in project.proto_path if not revision.same_place(folder)]
         kept = [folder for folder in old.proto_path if folder.is_dir()]
-        mapped = {subject: file for subject, file in old.subjects.items() if os.path.lexists(file)}
-        old = old._replace(subjects=mapped, proto_path=(*kept, *(shared if len(kept) < len(old.proto_path) else ())))
+        old = old._replace(proto_path=(*kept, *(shared if len(kept) < len(old.proto_path) else ())))
     if options.proto_path:
         old = old._replace(proto_path=_include_folders(options.proto_path, revision))
     return old._replace(schemas=old.schemas if old.schemas and _has_schemas(old.schemas) else None)
@@ -220,21 +218,22 @@ def _changes(
 ) -> Iterator[_Change]:
     config = {settings.LEVEL: new.level}
     for subject, path in new.paths.items():
+        old_subject = predecessors.get(subject)
         if subject not in edited:
             yield _Change(subject, str(path), "unchanged")
         elif (version := new.state.latest(subject)) is None:  # a cloned subject that was deleted
             continue
-        elif (previous := old.state.latest(predecessors.get(subject, subject))) is None:
+        elif (previous := old.state.latest(old_subject or subject)) is None:
             yield _Change(subject, str(path), "new")
         elif old.whole(previous) == new.whole(version):
             yield _Change(subject, str(path), "unchanged")
         else:
-            schema, earlier = new.state.parser.stored(version), old.state.newest_first(predecessors.get(subject, subject))
+            schema, earlier = new.state.parser.stored(version), old.state.newest_first(old_subject or subject)
             problems = sentences(compatibility.problems(old.state, config, version.content, schema, earlier))
             hazards = [] if problems else compatibility.hazards(old.state, schema, previous)
             name = partial(re.compile(rf"\b[Vv]ersion {previous.version}\b").sub, lambda _: revision.name)
             problems, hazards = list(map(name, problems)), list(map(name, hazards))
-            yield _Change(subject, str(path), "changed", problems, hazards, predecessors.get(subject))
+            yield _Change(subject, str(path), "changed", problems, hazards, old_subject)
     for subject, path in old.paths.items():
         if subject in edited and old.state.latest(subject) and not new.state.latest(subject):
             yield _Change(subject, revision.shown(path), "removed")

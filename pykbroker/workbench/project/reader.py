@@ -53,10 +53,13 @@ def read_project_service(path: str) -> Service | None:
 def read_schema_keys(file: Path) -> Project:
     """Reads only the keys for schemas, because another release may have written the file. Raises ProjectError.
 
-    The folders of `proto_path` need not exist.
+    The folders of `proto_path` need not exist. A subject whose file is missing is left out, as it may be generated.
     """
     with _naming(file):
         content, folder = document.parse(document.read_text(file)), file.parent
+        if isinstance(content.get("subjects"), dict):
+            mapped = ((name, str(text).replace("\\", "/")) for name, text in document.flattened(content["subjects"]))
+            content["subjects"] = {name: text for name, text in mapped if os.path.lexists(folder / text)}
         keys = {name: PROJECT_KEYS[name] for name in ("schemas", "subjects", "compatibility")}
         keys["proto_path"] = PROJECT_KEYS["proto_path"]._replace(kind="list")
         values = _table({name: content[name] for name in keys if name in content}, keys, (), folder)

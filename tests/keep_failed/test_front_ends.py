@@ -55,7 +55,8 @@ def test_shared(shared):
 def test_shared_afterwards(shared):
     assert shared.records("orders") == []
 
-def test_without_a_kit():
+def test_indirect(request):
+    request.getfixturevalue("kafka_session").produce("orders", "indirect")
     assert False
 
 def test_setup(broken):
@@ -84,11 +85,13 @@ def test_pytest_saves_the_kits_of_failed_tests_only(run, pytester):
     assert {file.name.split("-")[-2]: orders_in(file) for file in files} == {
         "test_in_a_child": [b"child"],
         "test_shared": [b"shared"],
+        "test_indirect": [b"indirect"],
         "test_setup": [b"setup"],
         "test_block": [b"block"],
     }
     assert {path.stat().st_mode & 0o077 for path in (folder, *files)} == {0}
-    result.stdout.fnmatch_lines(["pykbroker: saved 4 snapshots in *kits'"])
+    result.stdout.fnmatch_lines(["*_ test_closed_earlier _*", "No snapshot * closed before *", "*_ test_in_a_child _*"])
+    result.stdout.fnmatch_lines(["pykbroker: saved 5 snapshots in *kits'"])
 
 
 @pytest.mark.full
@@ -103,20 +106,32 @@ def test_the_workers_of_xdist_share_the_limit(run, pytester):
 
 def test_a_failure_to_save_does_not_hide_the_failure_of_the_test(run, pytester):
     (pytester.path / "kept").touch()
-    result = run("def test_it(kafka): assert 'tea' == 'coffee'", "--kafka-keep-failed=kept")
+    result = run("def test_it(kafka): assert 'tea' == 'coffee'", "--kafka-keep-failed=kept/sub")
     result.assert_outcomes(failed=1)
-    result.stdout.fnmatch_lines(["E * assert 'tea' == 'coffee'", "No snapshot could be saved in *kept: *File exists*"])
+    result.stdout.fnmatch_lines(["E * assert 'tea' == 'coffee'", "No snapshot could be saved in *kept*"])
 
 
-def test_shaking_is_rejected_because_it_makes_tests_fail(pytester, capsys):
-    with pytest.raises(pytest.UsageError, match="--kafka-shake and --kafka-keep-failed exclude each other"):
-        pytester.parseconfigure("--kafka-shake", "--kafka-keep-failed=kept")
+@pytest.mark.parametrize("folder", ["", __file__], ids=["empty", "file"])
+def test_an_empty_name_or_a_file_is_a_usage_error(folder, pytester, capsys):
+    with pytest.raises(pytest.UsageError, match="is not a folder"):
+        pytester.parseconfigure(f"--kafka-keep-failed={folder}")
+    with pytest.raises(SystemExit, match="2"):
+        main(["run", "--keep-failed", folder, "--", "true"])
+    assert "is not a folder" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("mode", ["--kafka-shake", "--kafka-loss-check"])
+def test_shaking_ignores_the_option_of_pytest(mode, pytester):
+    assert not pytester.parseconfigure(mode, "--kafka-keep-failed=kept").pluginmanager.has_plugin("kafka-keep-failed")
+
+
+def test_shaking_rejects_the_option_of_run(capsys):
     with pytest.raises(SystemExit, match="2"):
         main(["run", "--loss-check", "--keep-failed=kept", "--", "true"])
     assert "--loss-check and --keep-failed exclude each other" in capsys.readouterr().err
 
 
-def run_tests(tmp_path, outcomes, code):
+def run_tests(tmp_path, outcomes, code, folder="kept"):
     """Runs a command that reports each outcome to a kit of its own, and returns the reports and the run's output."""
     script = f"""{CALL}
 call("produce", topic="orders", value="own")
@@ -128,7 +143,7 @@ for outcome in {outcomes}:
     call(kit + "/clear")
 sys.exit({code})
 """
-    with started(tmp_path, "--keep-failed", "kept", sys.executable, "-c", script, cwd=tmp_path) as process:
+    with started(tmp_path, "--keep-failed", folder, sys.executable, "-c", script, cwd=tmp_path) as process:
         output = process.communicate()
     assert process.returncode == code, output
     return output
@@ -140,6 +155,15 @@ def test_run_saves_the_kits_of_failed_tests_and_its_own_broker(tmp_path):
     assert (orders_in(of_test), orders_in(own)) == ([b"failed"], [b"own"])
     assert sorted((tmp_path / "kept").iterdir()) == [of_test, own]
     assert "pykbroker run: saved 2 snapshots in " in errors
+    assert "pykbroker run: did not save 1 open kit, " in errors
+
+
+def test_run_counts_the_kits_that_pytest_saves(tmp_path):
+    (tmp_path / "test_it.py").write_text("def test_it(kafka): assert not kafka.produce('orders', 'tea')")
+    with started(tmp_path, "--keep-failed", "kept", sys.executable, "-m", "pytest", cwd=tmp_path) as process:
+        report, errors = process.communicate()
+    assert list(map(orders_in, named_files(report))) == [[b"tea"]]
+    assert "pykbroker run: saved 2 snapshots in " in errors
 
 
 def test_a_passing_run_writes_nothing(tmp_path):
@@ -149,4 +173,4 @@ def test_a_passing_run_writes_nothing(tmp_path):
 
 def test_run_keeps_the_exit_code_if_it_cannot_save(tmp_path):
     (tmp_path / "kept").touch()
-    assert all("No snapshot could be saved in " in text for text in run_tests(tmp_path, ["failed"], 3))
+    assert all("No snapshot could be saved in " in text for text in run_tests(tmp_path, ["failed"], 3, "kept/sub"))

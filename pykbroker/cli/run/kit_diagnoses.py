@@ -21,6 +21,11 @@ class KitDiagnoses:
         self.has_kits = False
         self.has_failed_test = False
 
+    @property
+    def unreported(self) -> int:
+        """Returns the number of running kits that have got no result."""
+        return len(self._unreported)
+
     def started(self, link: ThreadLink, options: Options, test: str | None) -> None:
         self.has_kits = True
         self._unreported[link] = test or "a kit without a name"

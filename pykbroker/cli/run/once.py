@@ -1,5 +1,6 @@
 """Runs a command once against a fresh test kit, which serves in a thread of this process."""
 
+import json
 import os
 import socket
 import tempfile
@@ -23,7 +24,7 @@ from pykbroker.testing.thread_link import ThreadLink
 from pykbroker.text.addresses import split_address
 from pykbroker.text.advice import UNKNOWN_ADDRESS, Target
 from pykbroker.workbench.admin.local.cluster import LocalCluster
-from pykbroker.workbench.admin.local.keeping import Keeper
+from pykbroker.workbench.admin.local.keeping import KEEPER_VARIABLE, Keeper
 from pykbroker.workbench.admin.local.options import Options
 from pykbroker.workbench.admin.notices.operations import labelled, notices
 from pykbroker.workbench.admin.recent_clients import Forgetting, whole_account
@@ -69,7 +70,7 @@ class Outcome(NamedTuple):
     """`diagnoses` and `account` are None unless the command has failed. `broker_failure` describes a broker's crash.
 
     `account` has the clients of the run's own brokers. `has_kits` is true if the command has created further ones.
-    `kept` is the line about the snapshot of the run's own brokers.
+    `kept` is the line about the snapshot of the run's own brokers. `open_kits` counts the kits that it leaves unsaved.
     """
 
     exit_code: int
@@ -83,6 +84,7 @@ class Outcome(NamedTuple):
     account: Account | None = None
     has_kits: bool = False
     kept: str | None = None
+    open_kits: int = 0
 
 
 class CommandError(Exception):
@@ -106,6 +108,8 @@ def run_once(command: Sequence[str], setup: Setup, unattended: foreground.Unatte
             raise_limit()  # for hundreds of kits, and only now, because the command must inherit the original limit
 
         environ |= {**setup.environment, **variables.fill(setup.variables, addresses)}
+        if setup.keeper:
+            environ[KEEPER_VARIABLE] = json.dumps(setup.keeper)
         started = time.monotonic()
         try:
             outcome = Outcome(*foreground.run(command, environ, on_start, unattended), time.monotonic() - started)
@@ -113,7 +117,7 @@ def run_once(command: Sequence[str], setup: Setup, unattended: foreground.Unatte
             raise CommandError(error) from error
         report_pid(NO_COMMAND)
         if outcome.exit_code and setup.keeper:
-            outcome = outcome._replace(kept=setup.keeper.keep(link.call, "run").text)
+            outcome = outcome._replace(kept=setup.keeper.keep(link.call, "run").text, open_kits=kits.unreported)
         outcome = outcome._replace(notices=link.call(_notices))
         try:
             link.check_brokers()

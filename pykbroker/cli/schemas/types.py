@@ -106,13 +106,12 @@ def _with_subject(kafka: Kafka, options: Namespace, declared: "DataType", is_wri
         return declared
     from pykbroker.cli.schemas.rest import RESPONSE_TIMEOUT
     from pykbroker.cli.schemas.sources import Source
-    from pykbroker.workbench.serde.schema_cache import SchemaTexts
 
     with closing(Source(kafka, options, RESPONSE_TIMEOUT)) as source:
         try:
             return declared._replace(texts=_texts(source, declared, is_writing))
         except Failure as failure:
-            return declared._replace(texts=SchemaTexts(problem=str(failure)))
+            return declared.without_subject(str(failure))
 
 
 def _texts(source: "Source", declared: "DataType", is_writing: bool) -> "SchemaTexts":

@@ -44,8 +44,8 @@ class Start(NamedTuple):
         return self.remembered is not None and self.project is not None and os.path.exists(self.project.path)
 
 
-def read_start(options: Namespace, remembered: "Remembered | None") -> Start:
-    """Finds the checkout, and reads its project. Raises ConfigError."""
+def read_start(options: Namespace, remembered: "Remembered | None", *, only_types: bool = False) -> Start:
+    """Finds the checkout, and calls read_project(). Raises ConfigError."""
     from pykbroker.workbench.project.location import find_checkout
 
     options = Namespace(**{**vars(options), "settings": [*kafka_settings(options), *options.settings]})
@@ -58,7 +58,7 @@ def read_start(options: Namespace, remembered: "Remembered | None") -> Start:
 
         from pykbroker.workbench.project.reader import read_project
 
-        project = read_project(path)
+        project = read_project(path, only_types=only_types)
         getLogger("pykbroker.project").info("Using the project %s", path)
     elif checkout is not None and is_own_data:
         from pykbroker.cli.background import last_project

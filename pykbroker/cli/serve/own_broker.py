@@ -164,6 +164,7 @@ class BeforeReady:
     def __init__(self, step: "Callable[[Cluster], Awaitable[None]] | None", *, upgrades_features: bool = False) -> None:
         self._step = step
         self._upgrades_features = upgrades_features
+        self._is_copy = False
         self.has_step = step is not None
         self.error: StartError | None = None
         self.on_cluster: Callable[[Cluster], None] = lambda _: None  # its owner calls this when it creates the cluster
@@ -171,6 +172,7 @@ class BeforeReady:
     def describe_project(self, start: "Start", config: "Callable[[], BrokerConfig]", holder: "Holder | None") -> None:
         """Makes the cluster know what it was started from."""
         options, project = start.options, start.project
+        self._is_copy = bool(start.copy)
 
         def describe(cluster: "Cluster") -> None:
             from pykbroker.broker.config.sources.hosts import is_loopback
@@ -213,7 +215,7 @@ class BeforeReady:
             if not owner.is_stopping:
                 announce()
 
-        if controller is not None and not self._upgrades_features:
+        if controller is not None and not (self._upgrades_features or self._is_copy):
             _warn_of_old_levels(controller)
         if self._step is None and not self._upgrades_features:
             announce()

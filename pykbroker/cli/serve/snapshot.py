@@ -31,7 +31,7 @@ _NO_EXPIRY = ("log.cleaner.enable=false", *(f"{name}={2**31 - 1}" for name in _D
 def start_of_copy(options: Namespace) -> Iterator[Start]:
     """Unpacks the snapshot, and deletes the copy after the block. Raises ConfigError."""
     _check(options)
-    start = read_start(Namespace(**{**vars(options), "ephemeral": True}), None)
+    start = read_start(Namespace(**{**vars(options), "ephemeral": True}), None, only_types=True)
     options, project = start.options, start.project
     options.snapshot = find_snapshot(options.snapshot, str(project.path) if project else None, [curdir])
     options.port, options.http_port = options.port or 0, options.http_port or 0

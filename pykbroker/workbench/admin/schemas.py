@@ -103,21 +103,22 @@ async def latest_schema(cluster: Cluster, subject: str) -> LatestSchema:
 
 async def type_texts(cluster: Cluster, declared: DataType) -> SchemaTexts:
     """Returns the `texts` for the type of a subject. Raises ValueError or BrokerUnavailable."""
+    return await (await registry_with(cluster, declared.name)).read(lambda state: type_texts_in(state, declared))
 
-    def read(state: "State") -> SchemaTexts:
-        from pykbroker.workbench.registry.subjects import DEFAULT_CONTEXT, within
 
-        if declared.version:
-            used = state.version_at(within(DEFAULT_CONTEXT, declared.name), declared.version, deleted=True)
-            return _texts(state, {(used.subject, used.version): used})
-        latest = state.by_subject(declared.name)
-        versions = {each.version: each for each in state.newest_first(latest.subject, deleted=True)}
-        numbers, problem = compared_versions(versions if latest.schema.TYPE == AVRO else (), latest.version)
-        # _texts() starts with the last entry.
-        chosen: dict[Place, Version] = {(latest.subject, each): versions[each] for each in (*numbers, latest.version)}
-        return _texts(state, chosen)._replace(problem=problem)
+def type_texts_in(state: "State", declared: DataType) -> SchemaTexts:
+    """Returns the `texts` for the type of a subject. Raises ValueError."""
+    from pykbroker.workbench.registry.subjects import DEFAULT_CONTEXT, within
 
-    return await (await registry_with(cluster, declared.name)).read(read)
+    if declared.version:
+        used = state.version_at(within(DEFAULT_CONTEXT, declared.name), declared.version, deleted=True)
+        return _texts(state, {(used.subject, used.version): used})
+    latest = state.by_subject(declared.name)
+    versions = {each.version: each for each in state.newest_first(latest.subject, deleted=True)}
+    numbers, problem = compared_versions(versions if latest.schema.TYPE == AVRO else (), latest.version)
+    # _texts() starts with the last entry.
+    chosen: dict[Place, Version] = {(latest.subject, each): versions[each] for each in (*numbers, latest.version)}
+    return _texts(state, chosen)._replace(problem=problem)
 
 
 @operation(public=False)

@@ -33,11 +33,14 @@ _NOT_FOR_INPUT = {"lines": ROW_KEYS, "binary": (*ROW_KEYS, "key_separator"), "re
 _CONFIG_HEADER = r"(?m)^[ \t]*\[ *topics *\. *([\w-]+) *\. *config *\]"
 
 
-def read_project(path: str | os.PathLike[str]) -> Project:
-    """Reads a project file, and checks that the files that it names exist. Raises ProjectError."""
+def read_project(path: str | os.PathLike[str], *, only_types: bool = False) -> Project:
+    """Reads a project file, and checks that the files that it names exist. Raises ProjectError.
+
+    With `only_types`, the other keys of its topics are ignored.
+    """
     file = Path(path).absolute()
     with _naming(file):
-        return _project(file)
+        return _project(file, only_types)
 
 
 def read_project_service(path: str) -> Service | None:
@@ -91,11 +94,14 @@ def _naming(file: Path) -> Iterator[None]:
         raise ProjectError(f"{file}: its tables or lists are nested too deeply") from None
 
 
-def _project(path: Path) -> Project:
+def _project(path: Path, only_types: bool) -> Project:
     text = document.read_text(path)
     content = document.parse(text)
     if isinstance(content.get("topics"), dict):
         _reject_unquoted_topics(content["topics"], text)
+        for name, table in content["topics"].items():
+            if only_types and isinstance(table, dict):
+                content["topics"][name] = {key: table[key] for key in ("key_type", "value_type") if key in table}
     values = _table(content, PROJECT_KEYS, (), path.parent)
     version, tables = values.get("kafka_version"), values.get("topics", {})
     settings, broker = configs.read_settings(values.get("settings", {}), version, path.parent)

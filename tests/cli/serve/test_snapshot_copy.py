@@ -85,6 +85,33 @@ def test_a_secured_cluster_with_a_killed_broker_opens_without_credentials(tmp_pa
         assert "orders:0:0" in capfd.readouterr().out
 
 
+@pytest.mark.skipif(sys.platform == "win32", reason="sends a signal")
+def test_the_project_supplies_a_missing_subject_and_needs_no_records(tmp_path, capfd):
+    with KafkaBroker() as kafka:
+        kafka.register_schema("saved", {"type": "long"})
+        kafka.produce("orders", b"\x54", key=b"\x02")
+        file = save(kafka, tmp_path / "bug.zip")
+    (tmp_path / "a.avsc").write_text('{"type": "record", "name": "A", "fields": [{"name": "n", "type": "int"}]}')
+    (tmp_path / "pykbroker.toml").write_text(
+        'subjects = { lost = "a.avsc", saved = "a.avsc" }\n'
+        'topics.orders = { records = "missing.csv", key_type = "subject:saved", value_type = "subject:lost" }'
+    )
+    with opened(file, tmp_path, signal.SIGTERM) as copy:
+        assert main([*copy.commands[1], "--json", query := "select _key, n from orders"]) == 0
+        assert json.loads(capfd.readouterr().out) == {"_key": 1, "n": 42}
+        assert "42" in str(copy.call("sql", query=query))
+
+
+def test_the_copy_of_an_old_release_gets_no_advice_to_upgrade(tmp_path):
+    with KafkaBroker(version="2.8") as kafka:
+        file = save(kafka, tmp_path / "bug.zip")
+    command = [sys.executable, "-m", "pykbroker", "--snapshot", file, "--stop-with-stdin"]
+    pipe = subprocess.PIPE
+    with subprocess.Popen(command, cwd=tmp_path, stdin=pipe, stdout=pipe, stderr=pipe, text=True) as process:
+        assert "pykbroker ready:" in process.stdout.readline()
+        assert "--upgrade-features" not in process.communicate()[1]
+
+
 @pytest.mark.parametrize(
     ("arguments", "problem"),
     [

@@ -17,6 +17,7 @@ from pykbroker.text import words
 from pykbroker.workbench.admin.local.cluster import LocalCluster
 from pykbroker.workbench.admin.operation import operation
 
+KEEPER_VARIABLE = "PYKBROKER_KEEPER"  # the JSON of a run's Keeper, for the pytest plugin
 MAX_SNAPSHOTS = 20
 _MAX_NAME_CHARACTERS = 80
 _WORKERS_TIMEOUT = 5.0  # seconds
@@ -61,7 +62,10 @@ class Keeper(NamedTuple):
 
     @classmethod
     def for_new_run(cls, folder: str) -> "Keeper":
-        return cls(os.path.abspath(os.path.expanduser(folder)), os.urandom(4).hex())
+        """Raises ValueError if `folder` is empty or names a file."""
+        if not folder or os.path.isfile(path := os.path.abspath(os.path.expanduser(folder))):
+            raise ValueError(f"{folder!r} is not a folder: give the folder for the snapshots")
+        return cls(path, os.urandom(4).hex())
 
     @property
     def _markers(self) -> Path:

@@ -121,7 +121,7 @@ async def project_proto_path(cluster: Cluster) -> list[str]:
     def read(path: str) -> list[str]:
         from pykbroker.workbench.project.reader import read_project
 
-        return list(map(str, read_project(path).proto_path))
+        return list(map(str, read_project(path, only_types=True).proto_path))
 
     path = cluster.part(ServedProject).path
     return await in_thread(lambda: read(path)) if path else []

@@ -10,7 +10,7 @@ import trio
 from pykbroker.text.escaping import one_line
 from pykbroker.workbench.admin.cluster import Cluster
 from pykbroker.workbench.admin.json_values import to_json
-from pykbroker.workbench.admin.project.state import StartState, Warn
+from pykbroker.workbench.admin.project.state import SchemaFolder, StartState, Warn
 from pykbroker.workbench.admin.project.topics import max_replicas, survey_topics
 from pykbroker.workbench.admin.records.types import DeclaredTypes, cluster_id
 from pykbroker.workbench.discovery.declared_types import RULES, TYPES, published_types
@@ -19,6 +19,7 @@ from pykbroker.workbench.project.model import Project, ProjectError
 from pykbroker.workbench.serde.data_types import NO_RULES, DataType, DeclaredShape, TopicTypes, WriteRules
 
 if TYPE_CHECKING:
+    from pykbroker.workbench.registry.state import State
     from pykbroker.workbench.registry.transfer.proto_path import ProtoPath
 
 
@@ -45,10 +46,33 @@ def with_types(state: StartState, project: Project, warn: Warn, search: "ProtoPa
 
 
 def only_types(project: Project, warn: Warn) -> StartState:
-    """Returns a state that has the project's types, and adds nothing to a cluster. Raises ProjectError."""
+    """Returns a state that has the project's types, and adds nothing to a cluster. Raises ConfigError.
+
+    The type of a subject gets the project's schema, which is used if the cluster lacks that subject.
+    """
+    from pykbroker.workbench.admin.project.schemas import Rehearsal, add_folder, read_folder
+    from pykbroker.workbench.admin.schemas import type_texts_in
     from pykbroker.workbench.registry.transfer.proto_path import ProtoPath
 
-    return with_types(StartState({}), project, warn, ProtoPath(project.proto_path))
+    search = ProtoPath(project.proto_path)
+
+    @cache
+    def registry() -> "State":
+        folder, rehearsal = read_folder(SchemaFolder("schemas", project.schemas), project, warn, search), Rehearsal()
+        add_folder(folder, warn, rehearsal.schemas)
+        return rehearsal.registry
+
+    def complete(declared: DataType | None) -> DataType | None:
+        if declared is None or declared.kind != "subject":
+            return declared
+        own = registry()
+        try:
+            return declared._replace(texts=type_texts_in(own, declared))
+        except ValueError as error:  # the cluster may still have it
+            return declared.without_subject(str(error))
+
+    state = with_types(StartState({}), project, warn, search)
+    return state._replace(types={name: TopicTypes(*map(complete, types)) for name, types in state.types.items()})
 
 
 def with_rules(state: StartState, project: Project) -> StartState:

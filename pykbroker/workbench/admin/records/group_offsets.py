@@ -35,7 +35,7 @@ class LogRange(NamedTuple):
 
 @operation
 async def reset_offsets(cluster: Cluster, group: str, topic: str, to: str = "start") -> None:
-    """Moves a group's offsets in all partitions of a topic, as `pykbroker groups reset` does.
+    """Moves a group's offsets in all partitions of a topic.
 
     `to`: start, end, an offset (1200), the last records of each partition (-10), an age (5m) or a time.
     It fails if the group does not exist, or has members.

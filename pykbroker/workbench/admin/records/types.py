@@ -9,7 +9,6 @@ from pykbroker.workbench.admin.schemas import type_texts
 from pykbroker.workbench.schemas.base import DataError
 from pykbroker.workbench.serde.data_types import NO_RULES, NO_TYPES, DataType, TopicTypes, WriteRules
 from pykbroker.workbench.serde.record import SentBytes
-from pykbroker.workbench.serde.schema_cache import SchemaTexts
 
 
 class DeclaredTypes:
@@ -56,7 +55,7 @@ async def _with_subject(cluster: Cluster, declared: DataType | None) -> DataType
     try:
         return declared._replace(texts=await type_texts(cluster, declared))
     except (ValueError, BrokerUnavailable) as error:
-        return declared._replace(texts=SchemaTexts(problem=str(error)))
+        return declared.without_subject(str(error))
 
 
 def encoded_as(declared: DataType | None, data: bytes | None, role: str) -> bytes | None:

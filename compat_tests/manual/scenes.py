@@ -157,6 +157,13 @@ def values_with_and_without_a_schema_id(person: Person) -> Iterator[None]:
 
 
 @contextmanager
+def orders_with_a_status(person: Person) -> Iterator[None]:
+    start_broker(person)
+    call(person, "generate", topic="orders", rules={"id": "{1..5}", "status": "NEW,PAID"}, key="id")
+    yield
+
+
+@contextmanager
 def running_groups(person: Person) -> Iterator[None]:
     _open_shop(person)
     commit(person, "audit", 3, 600)
@@ -244,6 +251,7 @@ SCENES: dict[tuple[str, str], Callable[[Person], AbstractContextManager[None]]] 
     ("copying", "pykbroker save orders "): a_shop,
     ("copying", "$ pykbroker save orders - "): a_staging_cluster,
     ("errors", "pykbroker consume "): values_with_and_without_a_schema_id,
+    ("generate", "pykbroker generate "): a_broker,
     ("guide", "$ pykbroker why\n"): a_group_that_starts_at_the_end,
     ("metrics", "$ curl "): a_lag_of_three,
     ("offsets", "$ pykbroker groups\n"): running_groups,
@@ -254,6 +262,7 @@ SCENES: dict[tuple[str, str], Callable[[Person], AbstractContextManager[None]]] 
     ("running", "cp -a "): a_record_to_back_up,
     ("running", "mv ~/.local/share/pykbroker ~/kafka-before"): a_record_after_the_backup,
     ("running", "rm -r "): a_stopped_broker,
+    ("sql", "pykbroker sql"): orders_with_a_status,
     ("start", "uv tool install"): uv_instead_of_pykbroker,
     ("why", "pykbroker why "): a_lag_of_three,
 }

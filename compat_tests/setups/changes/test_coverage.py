@@ -15,6 +15,7 @@ EXCLUDED = {
     "--version": "it starts no broker",
     **dict.fromkeys(("--json", "--log-format", "--log-level"), "it changes only the output"),
     "--detach": "it does nothing",
+    "--snapshot": "it serves a temporary copy, which has no later start",
     "--yes": "it only confirms a question",
     "--stop-with-stdin": "it stops the broker as SIGTERM does",
 }

@@ -82,7 +82,7 @@ class KeepFailed:
             return
         if report.when != "teardown":
             # A test without a known kit may have used any, for example through a fixture that yields only an address.
-            kits = self._kits_of(item) or ([] if kept else list(running.RUNNING))
+            kits = self._kits_of(item) or ([] if any(each.files for each in kept) else list(running.RUNNING))
             kept += [self._keep(kit, item.nodeid) for kit in kits]
         if kept:
             self._add_note(report, "\n".join(dict.fromkeys(each.text for each in kept)))

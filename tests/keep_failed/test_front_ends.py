@@ -88,10 +88,11 @@ def test_pytest_saves_the_kits_of_failed_tests_only(run, pytester):
         "test_indirect": [b"indirect"],
         "test_setup": [b"setup"],
         "test_block": [b"block"],
+        "test_closed_earlier": [],  # it may have used the shared kit too
     }
     assert {path.stat().st_mode & 0o077 for path in (folder, *files)} == {0}
     result.stdout.fnmatch_lines(["*_ test_closed_earlier _*", "No snapshot * closed before *", "*_ test_in_a_child _*"])
-    result.stdout.fnmatch_lines(["pykbroker: saved 5 snapshots in *kits'"])
+    result.stdout.fnmatch_lines(["pykbroker: saved 6 snapshots in *kits'"])
 
 
 @pytest.mark.full

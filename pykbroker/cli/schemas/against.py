@@ -83,7 +83,7 @@ def run(options: Namespace) -> None:
     except (ConfigError, FileError, RegistryError, Failure) as error:
         raise UsageError(str(error)) from None
     if rejected:
-        raise Failure(f"the registry would reject {words.count(len(rejected), 'schema')}")
+        raise Failure(f"found {words.count(len(rejected), 'incompatible schema')}")
 
 
 def _working_side(options: Namespace) -> _Side:
@@ -166,7 +166,7 @@ def _check(options: Namespace, new: _Side, name: str) -> list[str]:
         try:
             old = _old_side(options, new, revision)
             revision.check_sparse(old.paths.values())
-            edited, predecessors = _edited(old, new), _predecessors(old, new, revision)
+            edited, predecessors = _edited(old, new), _predecessors(old, new, revision) if options.strict else {}
             old.register(edited | {*predecessors.values()})
         except (ConfigError, FileError) as error:
             problem = words.ended(revision.shown(error))
@@ -202,14 +202,22 @@ def _edited(old: _Side, new: _Side) -> set[str]:
 def _predecessors(old: _Side, new: _Side, revision: Revision) -> dict[str, str]:
     """Maps each subject that the revision lacks to that of the same file, or to a removed one with the same type."""
     before, after = ({entry.subject for entry in side.entries} for side in (old, new))
-    by_file = {entry.path.resolve(): entry.subject for entry in old.entries}
-    by_type = {main_type_name(entry): entry.subject for entry in old.entries if entry.subject not in after}
+    removed = [entry for entry in old.entries if entry.subject not in after]
+    by_file = {entry.path.resolve(): [entry] for entry in removed}
+    by_type: dict[str | None, list[Entry]] = {}
+    for entry in removed:
+        by_type.setdefault(main_type_name(entry), []).append(entry)
     by_type.pop(None, None)
     result = {}
     for entry in (entry for entry in new.chosen if entry.subject not in before):
         path = revision.same_place(entry.path)
-        if subject := (path and by_file.get(path.resolve())) or by_type.get(main_type_name(entry)):
-            result[entry.subject] = subject
+        found = (path and by_file.get(path.resolve())) or by_type.get(main_type_name(entry), [])
+        found = [each for each in found if each.content == entry.content][:1] or found
+        if len(found) > 1:
+            problem = f"{entry.subject} may replace any of {words.names(each.subject for each in found)}"
+            raise UsageError(f"{problem}. Rename it in a change of its own. If it is new, add --no-strict")
+        if found:
+            result[entry.subject] = found[0].subject
     return result
 
 
@@ -249,6 +257,7 @@ def _print(options: Namespace, changes: list[_Change], old: _Side, new: _Side, r
     for subject, file, change, problems, hazards, old_subject in changes:
         if change != "unchanged":
             origin = f", compared with {words.name(old_subject)}" if old_subject else ""
+            origin += ". If it does not replace that, add --no-strict" * bool(old_subject and problems)
             lines.append(f"{'incompatible' if problems else change}: {words.name(subject)} ({file}){origin}")
             lines += [f"  {problem}" for problem in problems]
             lines += [f"  Warning: this changes the meaning of existing records. {hazard}" for hazard in hazards]

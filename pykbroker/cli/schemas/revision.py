@@ -74,7 +74,7 @@ class Revision:
         """Writes the files of the repository or submodule at `top`. Returns the targets of its links."""
         (self.copy / top).mkdir(parents=True, exist_ok=True)
         (self.copy / top / ".git").touch()  # the search for imports ends here, as in the working tree
-        blobs, links = [], {}
+        blobs, links = [], dict[Path, str]()
         for line in filter(None, _text(self.root / top, "ls-tree", "-r", "-z", commit).split("\0")):
             details, _, name = line.partition("\t")
             mode, _, object_id = details.split()

@@ -6,7 +6,7 @@ from contextlib import AbstractContextManager
 from typing import Any, NamedTuple
 
 from pykbroker.system import terminal
-from pykbroker.workbench.discovery.running import Publication, RunningBroker, publish, read_published, running
+from pykbroker.workbench.discovery.running import Publication, RunningBroker, publish, read_published
 
 _PROCESS, _RUN = ".process", ".run"
 
@@ -85,10 +85,10 @@ def project_brokers() -> list[BrokerProcess]:
     return [process for process in broker_processes() if process.folder and process.addresses]
 
 
-def default_candidates() -> list[RunningBroker]:
-    """Returns the brokers that a command without an address may choose, so no snapshot's copy. Raises OSError."""
+def default_candidates(brokers: list[RunningBroker]) -> list[RunningBroker]:
+    """Returns those that a command without an address may choose, so no snapshot's copy. Raises OSError."""
     copies = [process.addresses for process in broker_processes() if process.is_copy]
-    return [broker for broker in running() if broker.addresses not in copies]
+    return [broker for broker in brokers if broker.addresses not in copies]
 
 
 def _build(lock: str, fields: dict[str, Any]) -> BrokerProcess:

@@ -60,9 +60,7 @@ def read_schema_keys(file: Path) -> Project:
     """
     with _naming(file):
         content, folder = document.parse(document.read_text(file)), file.parent
-        if isinstance(content.get("subjects"), dict):
-            mapped = ((name, str(text).replace("\\", "/")) for name, text in document.flattened(content["subjects"]))
-            content["subjects"] = {name: text for name, text in mapped if os.path.lexists(folder / text)}
+        _drop_missing_subjects(content, folder)
         keys = {name: PROJECT_KEYS[name] for name in ("schemas", "subjects", "compatibility")}
         keys["proto_path"] = PROJECT_KEYS["proto_path"]._replace(kind="list")
         values = _table({name: content[name] for name in keys if name in content}, keys, (), folder)
@@ -72,6 +70,12 @@ def read_schema_keys(file: Path) -> Project:
         proto_path=tuple(folder / os.path.expanduser(text) for text in included),
         subjects=values.get("subjects", {}),
     )
+
+
+def _drop_missing_subjects(content: dict[str, Any], folder: Path) -> None:
+    if isinstance(content.get("subjects"), dict):
+        mapped = ((name, str(text).replace("\\", "/")) for name, text in document.flattened(content["subjects"]))
+        content["subjects"] = {name: text for name, text in mapped if os.path.lexists(folder / text)}
 
 
 def read_service(table: Mapping[str, Any], base: Service | None = None) -> Service:
@@ -102,6 +106,10 @@ def _project(path: Path, only_types: bool) -> Project:
         for name, table in content["topics"].items():
             if only_types and isinstance(table, dict):
                 content["topics"][name] = {key: table[key] for key in ("key_type", "value_type") if key in table}
+    if only_types:  # a fresh clone lacks the generated files
+        _drop_missing_subjects(content, path.parent)
+        if isinstance(folders := content.get("proto_path"), list):
+            content["proto_path"] = [text for text in folders if (path.parent / str(text)).expanduser().is_dir()]
     values = _table(content, PROJECT_KEYS, (), path.parent)
     version, tables = values.get("kafka_version"), values.get("topics", {})
     settings, broker = configs.read_settings(values.get("settings", {}), version, path.parent)

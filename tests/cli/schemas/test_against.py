@@ -303,3 +303,21 @@ def test_a_run_rejects_a_comparison_of_files_with_themselves(check):
     done = subprocess.run(command, capture_output=True, encoding="utf-8", check=True)
     assert done.stdout.split() == ["2", "2", "0", "0", "0"], done.stderr
     assert done.stderr.count("--against origin/main`") == 2
+
+
+def test_renamed_subjects_with_one_type_name_are_not_confused(check):
+    long, short = record("Key", "long"), record("Key", "int")
+    commit(PROJECT | {"schemas/orders-key.avsc": long, "schemas/users-key.avsc": short})
+    shutil.rmtree("schemas")
+    write({"schemas/shop.orders-key.avsc": long, "schemas/shop.users-key.avsc": short})
+    assert "Compared 2 subjects" in check(0)
+    write({"schemas/shop.orders-key.avsc": record("Key", "string")})
+    assert "may replace any of orders-key and users-key" in check(2)
+
+
+def test_a_breaking_change_may_get_a_new_topic(check):
+    commit(PROJECT | {ORDERS: OLD})
+    os.remove(ORDERS)
+    write({"schemas/orders-v2-value.avsc": BROKEN})
+    assert "add --no-strict" in check(1)
+    check(0, "--against main --no-strict")

@@ -16,6 +16,7 @@ from pykbroker.cli.serve.main import parser
 from pykbroker.cli.serve.snapshot import start_of_copy
 from pykbroker.testing import ConfigError, KafkaBroker
 from pykbroker.workbench.discovery.projects import default_candidates, project_brokers
+from pykbroker.workbench.discovery.running import running
 from tests.support.golden_data import golden_path
 from tests.support.group_clients import stopped_group
 from tests.support.http_broker import Served
@@ -68,7 +69,8 @@ def test_the_project_gives_only_its_types_and_nothing_expires(tmp_path, capfd):
         assert main([*copy.commands[1], "--json", "select _key from orders"]) == 0
         assert json.loads(capfd.readouterr().out) == {"_key": 7}
         assert (copy.call("topics"), copy.call("describe_topic", topic="orders")["partitions"]) == (["orders"], 1)
-        assert [copy.bootstrap] not in [broker.addresses for broker in (*default_candidates(), *project_brokers())]
+        chosen = *default_candidates(running()), *project_brokers()
+        assert [copy.bootstrap] not in [broker.addresses for broker in chosen]
     assert not (tmp_path / ".pykbroker").exists()
 
 

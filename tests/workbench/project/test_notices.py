@@ -70,7 +70,7 @@ def test_the_notices_reach_a_kit_and_serve(read, topics, caplog):
     assert project.settings == {"log.retention.ms": "60000"}
     assert "M means minutes" in kit_project(str(project.path)).notices[1]
     caplog.clear()
-    start_step(Namespace(topics=[], schemas=None), project, lambda: None)
+    start_step(Namespace(topics=[], schemas=None, snapshot=None), project, lambda: None)
     assert caplog.text.count("M means minutes") == 1
 
 

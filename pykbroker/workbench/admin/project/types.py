@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import trio
 
+from pykbroker.broker.config.errors import ConfigError
 from pykbroker.text.escaping import one_line
 from pykbroker.workbench.admin.cluster import Cluster
 from pykbroker.workbench.admin.json_values import to_json
@@ -65,10 +66,9 @@ def only_types(project: Project, warn: Warn) -> StartState:
     def complete(declared: DataType | None) -> DataType | None:
         if declared is None or declared.kind != "subject":
             return declared
-        own = registry()
         try:
-            return declared._replace(texts=type_texts_in(own, declared))
-        except ValueError as error:  # the cluster may still have it
+            return declared._replace(texts=type_texts_in(registry(), declared))
+        except (ConfigError, ValueError) as error:  # the cluster may still have it
             return declared.without_subject(str(error))
 
     state = with_types(StartState({}), project, warn, search)

@@ -23,6 +23,7 @@ VIEWS = {
     "faults": ("", "fault"),
     "find": ("match=bill", "billing"),
     "trace": ("id=milk", "stock"),
+    "sql": ("", "stock"),
 }
 
 

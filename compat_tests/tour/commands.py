@@ -55,6 +55,7 @@ pykbroker schemas diff orders-value 1 returns-value.avsc -b {broker} => do not d
 pykbroker produce returns returns.csv --schema returns-value -z lz4 -b {broker} => 1 record
 pykbroker consume returns -g refunds -o start -e --decode -b {broker} => coffee
 pykbroker trace coffee -b {broker} => returns
+pykbroker generate returns --schema returns-value -n 2 -b {broker} => 2 records
 pykbroker groups list -b {broker} => refunds
 pykbroker groups describe billing -b {broker} => orders
 pykbroker groups evict refunds -y -b {broker} => no members
@@ -82,6 +83,7 @@ pykbroker demo --no-browser <<< quit => http://
 python kit.py => hello hello
 python watch.py {broker} => Fetch
 """
+SQL = "pykbroker sql 'select item from orders' -b {broker} => "
 PROJECT_COMMANDS = """
 pykbroker clone . --records 10 -b {broker} => pykbroker.toml
 pykbroker up --brokers 2 --port 0 --http-port 0 --tls --user alice:secret => is ready
@@ -134,7 +136,9 @@ def run_all(node: Node) -> None:
     lines = ["pykbroker serve", "pykbroker watch", *_run_table(node, COMMANDS)]  # the node and watch.py run these two
     if node.has_scripts:
         _run_scripts(node)
-    else:
+        lines += _run_table(node, SQL + "tea")
+    else:  # only the image has the extras
+        lines += _run_table(node, SQL + "install duckdb", 1)
         _run_table(node, SCRIPTS.replace("\nkafka-", "\npykbroker kafka-"))
     try:
         lines += _run_table(node, PROJECT_COMMANDS)

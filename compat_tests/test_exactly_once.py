@@ -71,8 +71,9 @@ class Pipeline(threading.Thread):
         (committed,) = reader.committed([TopicPartition(self.source, 0)], 10)
         self.position = max(committed.offset, 0)
         reader.assign([TopicPartition(self.source, 0, self.position)])
+        sizes = random.Random(self.position)
         while self.position < RECORDS and time.monotonic() < self.deadline:
-            messages = [each for each in reader.consume(random.randint(1, 10), 1.0) if not each.error()]
+            messages = [each for each in reader.consume(sizes.randint(1, 10), 1.0) if not each.error()]
             if not messages:
                 continue
             client.begin_transaction()

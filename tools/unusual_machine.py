@@ -20,7 +20,7 @@ LANGUAGE, CHARSET = "tr_TR", "ISO-8859-9"
 TIME_ZONE = "<+1245>-12:45<+1345>,M9.5.0/2:45,M4.1.0/3:45"  # the Chatham Islands, in a form that needs no tzdata
 # pip needs most of these to reach the machine's package index.
 KEPT_PREFIXES = ("PIP_", "SSL_CERT_")
-KEPT_VARIABLES = ("CI", "REQUESTS_CA_BUNDLE", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "PYKBROKER_FIRST_SEED")
+KEPT_VARIABLES = ("CI", "REQUESTS_CA_BUNDLE", "HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "PYTHONHASHSEED")
 
 
 def is_possible() -> bool:

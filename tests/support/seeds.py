@@ -1,15 +1,18 @@
-"""The seeds of the simulations, and of the tests that kill brokers or generate load at random."""
+"""The seeds of the simulations, and of the tests that kill brokers or generate load at random.
+
+They are fixed, except in `test --explore`. It runs only the test files that import `seeds` or `SEED` by name.
+"""
 
 import os
 
-SEED = int(os.environ.get("PYKBROKER_SEED", "1"))
-FIRST_SEED = int(os.environ.get("PYKBROKER_FIRST_SEED", "0"))  # `test --full` draws one
+FIRST_SEED = int(os.environ.get("PYKBROKER_FIRST_SEED", "0"))  # `test --explore` draws one
+SEED = int(os.environ.get("PYKBROKER_SEED", FIRST_SEED + 1))
 
 
 def seeds(count: int) -> range:
     """Returns `count` seeds for a simulation, unless PYKBROKER_SEEDS has another count, or a range such as 500-900.
 
-    `test --full` repeats CI's slow tests with new seeds only in the files that import this function by its name.
+    To keep a seed that has found a fault, name it and add it to the test's seeds: `[*seeds(16), LOST_COMMIT]`.
     """
     first, _, end = (os.environ.get("PYKBROKER_SEEDS") or str(count)).rpartition("-")
     return range(int(first), int(end)) if first else range(FIRST_SEED, FIRST_SEED + int(end))

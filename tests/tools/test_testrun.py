@@ -178,18 +178,46 @@ def test_the_parts_divide_the_tests_and_count_what_they_leave_out(run, monkeypat
     assert slow.skipped == {"go: no go on PATH": 1, "program: no kcat on PATH": 1}
 
 
-@pytest.mark.parametrize(("first_line", "passed"), [("", 1), ("from tests.support.seeds import seeds", 2)])
-def test_a_full_run_repeats_a_slow_test_of_ci_only_for_new_seeds(run, first_line, passed):
+@pytest.mark.parametrize(
+    ("first_line", "passed"),
+    [("SEED = -1", 0), ("from tests.support.seeds import seeds", 3), ("from tests.support.seeds import SEED", 3)],
+)
+def test_the_seeded_part_has_all_tests_of_the_files_that_import_their_seeds(run, first_line, passed):
     source = f"""
         {first_line}
-        def test_quick(): assert False
+        def test_quick(): pass
         @pytest.mark.slow
         def test_slow(): pass
         @pytest.mark.full
         def test_full(): pass
     """
-    summary = run(source, "--part=full", "--part=seeded")
+    summary = run(source, "--part=seeded")
     assert (summary.passed, summary.failed) == (passed, [])
+
+
+@pytest.mark.parametrize(("hash_seed", "orders"), [("0", 1), ("random", 2)])
+def test_trio_repeats_the_order_of_its_tasks_only_with_fixed_hashes(run, monkeypatch, tmp_path, hash_seed, orders):
+    monkeypatch.setenv("PYTHONHASHSEED", hash_seed)
+    source = """
+        import trio
+
+        async def write(file, letter):
+            for _ in range(64):
+                file.write(letter)
+                await trio.lowlevel.checkpoint()
+
+        async def race(file):
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(write, file, "a")
+                nursery.start_soon(write, file, "b")
+
+        def test_race():
+            with open("orders", "a", encoding="ascii") as file:
+                trio.run(race, file)
+                file.write(" ")
+    """
+    assert (run(source).passed, run(source).passed) == (1, 1)
+    assert len(set((tmp_path / "orders").read_text("ascii").split())) == orders
 
 
 def test_a_toolchain_is_blocked_without_its_marker(run, monkeypatch, tmp_path):

@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 
+from tests.support import seeds
 from tools.testrun import programs
 from tools.testrun.summary import Summary, used_cpu_seconds
 
@@ -31,7 +32,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         action="append",
         choices=("quick", "slow", "full", "seeded"),
         help="run the tests that are fast and need only Python, the other tests of CI, those that CI leaves out, "
-        "or the slow tests in the files that use seeds()",
+        "or all tests in the files that import from tests/support/seeds.py",
     )
     parser.addoption("--summary-file", type=Path, help="write the counts to this file, as JSON")
 
@@ -82,6 +83,12 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
         item.session.addfinalizer(gc.collect)
 
 
+def pytest_runtest_logstart(nodeid: str) -> None:
+    """Seeds the random order in which Trio runs its tasks, if the run has also fixed the order of sets."""
+    if not sys.flags.hash_randomization and (scheduler := sys.modules.get("trio._core._run")):
+        scheduler._r.seed(nodeid)
+
+
 def pytest_itemcollected(item: pytest.Item) -> None:
     for marker in item.iter_markers():
         if marker.name in _CONDITIONS and (reason := programs.missing(marker.name, *marker.args)):
@@ -123,8 +130,9 @@ def part_of(item: pytest.Item) -> str:
 
 
 def is_selected(item: pytest.Item, parts: list[str]) -> bool:
-    uses_seeds = hasattr(getattr(item, "module", None), "seeds")  # from tests/support/seeds.py
-    return part_of(item) in parts or ("seeded" in parts and part_of(item) == "slow" and uses_seeds)
+    names = vars(module) if (module := getattr(item, "module", None)) else {}
+    is_seeded = names.get("seeds") is seeds.seeds or names.get("SEED") == seeds.SEED
+    return part_of(item) in parts or ("seeded" in parts and is_seeded)
 
 
 class Recorder:

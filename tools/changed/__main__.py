@@ -29,7 +29,7 @@ class _Stopped(Exception):
 def main(argv: list[str] | None = None) -> int:
     parser = argparse.ArgumentParser(prog="tools/dev.py test --changed", description=__doc__, allow_abbrev=False)
     parser.add_argument("--base", help="compare with this commit (default: origin/main, the upstream, or main)")
-    parser.add_argument("--list", action="store_true", help="print the selected test files, and run nothing")
+    parser.add_argument("--list", action="store_true", help="only print the selected files, and near `full` ones")
     arguments, rest = parser.parse_known_args(argv)
     paths, options = split_arguments(rest)
     if paths:
@@ -54,6 +54,7 @@ def main(argv: list[str] | None = None) -> int:
     print(f"Test files selected: {len(selected)}", flush=True)
     if arguments.list:
         tests = [*(f"quick {test}" for test in plan.quick), *(f"slow  {test}" for test in plan.slow)]
+        tests += [f"full  {test}" for test in plan.near if suite[test].has_full]  # not selected
         print(*tests, *report.warnings(plan, selected, "Selected"), sep="\n")
         return 0
     return run_plan(plan, suite, options)

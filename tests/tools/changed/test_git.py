@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.tools.changed.project import CODE, edited
 from tools.changed import __main__ as command
 from tools.changed.git import Change, GitError, changes_since, find_base, read_code
 
@@ -98,3 +99,11 @@ def test_the_list_names_the_changed_files_and_ends_with_the_warnings(clone, monk
     assert command.main(["--list"]) == 0
     lines = capsys.readouterr().out.splitlines()
     assert lines[1:] == ["  edited.py", "Test files selected: 0", "Found no test for: edited.py"]
+
+
+def test_the_list_names_the_near_files_whose_full_tests_are_left_out(clone, monkeypatch, capsys):
+    monkeypatch.setattr(command, "ROOT", clone)
+    monkeypatch.setattr(command.git, "read_code", lambda _: CODE)
+    monkeypatch.setattr(command.git, "changes_since", lambda *_: [edited("pykbroker/log/soak.py")])
+    assert command.main(["--list"]) == 0
+    assert "full  compat_tests/log/test_soak.py" in capsys.readouterr().out.splitlines()

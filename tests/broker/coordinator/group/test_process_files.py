@@ -6,6 +6,7 @@ import tracemalloc
 import pytest
 
 from pykbroker.broker.coordinator.group.ended_members import process_files
+from pykbroker.broker.coordinator.group.ended_members.containers_loop import Container
 from pykbroker.broker.coordinator.group.ended_members.process_files import MAX_AGE_SECONDS, ProcessFiles
 from pykbroker.system import socket_holders
 from pykbroker.system.socket_holders import Holder, PidScope, pid_scope
@@ -64,6 +65,15 @@ def test_folder_in_place_of_a_file_is_ignored(file, holders):
 
 
 def test_copy_is_ignored(file, tmp_path):
+    shutil.copy2(file, tmp_path / "copy")
+    (tmp_path / "copy").replace(file)
+    assert not FILES.read([KEY])
+
+
+def test_container_is_read_in_another_scope_but_not_from_a_copy(file, tmp_path, monkeypatch):
+    FILES.write({KEY: (container := Container("app.shop.", "02:00:00:00:00:01", 1.5))})
+    monkeypatch.setattr(process_files, "pid_scope", lambda: PidScope("another"))
+    assert FILES.read([KEY]) == {KEY: container}
     shutil.copy2(file, tmp_path / "copy")
     (tmp_path / "copy").replace(file)
     assert not FILES.read([KEY])

@@ -6,5 +6,5 @@ So expiry_loop.py has one rule. A dynamic member's session expires early if both
 - The member's latest connection has closed. The broker has then handled its last requests, such as a commit.
 - There is direct evidence that the member has ended. evidence.py has the interface, and each kind has a file.
 
-remembered_loop.py passes the members' processes on to the next coordinator, in the files of process_files.py.
+remembered_loop.py passes the members' processes and containers on to the next coordinator, through process_files.py.
 """

@@ -3,13 +3,18 @@
 The container's name is looked up while the connection is open. After the close, the container has stopped if no
 container has its address. Another name at that address is not enough, because a running container can be renamed.
 Then the old name must also be back at another address, as happens when several containers restart together.
+
+A broker that restarts with the container misses the time in which the name is unknown. But since Docker 28, each start
+of a container gives it a random MAC address. So a remembered container has also stopped if its name connects later
+with another MAC address. The IP address is not compared, because containers that restart together may swap theirs.
 """
 
+import time
 from collections.abc import Awaitable, Callable
 from functools import partial
 from math import inf
-from typing import TYPE_CHECKING, Final
-from weakref import WeakKeyDictionary, WeakSet
+from typing import TYPE_CHECKING, Final, NamedTuple
+from weakref import WeakKeyDictionary, WeakSet, WeakValueDictionary
 
 import trio
 
@@ -18,6 +23,7 @@ from pykbroker.broker.coordinator.group.ended_members.evidence import Connection
 from pykbroker.errors import KafkaError
 from pykbroker.isolation.kit import get_logger
 from pykbroker.system import docker_names
+from pykbroker.system.mac_addresses import mac_address
 
 if TYPE_CHECKING:
     from pykbroker.broker.services import Services
@@ -31,6 +37,17 @@ LONG_INTERVAL: Final = 1.0
 MAX_THREADS: Final = 32  # a limit of their own, so that queries without a reply do not delay the broker's other threads
 
 
+class Container(NamedTuple):
+    name: str  # ends with the network's name, so a container on two networks has a name for each MAC address
+    mac: str | None
+    seen_at: float  # time.monotonic(), which all brokers of a machine share
+
+    def replaces(self, earlier: Container) -> bool:
+        """Returns whether this is a later start of a container with the same name."""
+        is_comparable = self.name == earlier.name and None not in (self.mac, earlier.mac)
+        return is_comparable and self.mac != earlier.mac and self.seen_at > earlier.seen_at
+
+
 def is_query_due(since_close: float, since_query: float) -> bool:
     return since_close < SHORT_INTERVAL_PERIOD or since_query >= LONG_INTERVAL
 
@@ -38,13 +55,15 @@ def is_query_due(since_close: float, since_query: float) -> bool:
 class Containers(Evidence):
     def __init__(self, broker: "Services", changed: Callable[[], None]) -> None:
         super().__init__(broker, changed)
-        self._names = WeakKeyDictionary[Connection, str]()  # has no entry while the container is unknown
+        self._containers = WeakKeyDictionary[Connection, Container]()  # has no entry while the container is unknown
+        self._latest = WeakValueDictionary[str, Connection]()  # by the container's name
         self._closed_at = WeakKeyDictionary[Connection, float]()
         self._ended = WeakSet[Connection]()
         self._awaited: dict[str, set[Connection]] = {}  # those that needed a verdict in the last round, by address
         self._watched: set[str] = set()
         self._new_tasks, self._tasks = trio.open_memory_channel[Callable[[], Awaitable[None]]](inf)
         self._threads = trio.CapacityLimiter(MAX_THREADS)
+        self.on_found: Callable[[], None] = lambda: None  # is called when a connection's container becomes known
 
     def opened(self, connection: Connection) -> None:
         ctx = connection.ctx
@@ -59,7 +78,7 @@ class Containers(Evidence):
 
     def closed(self, connection: Connection) -> None:
         self._closed_at[connection] = trio.current_time()
-        if connection in self._names:
+        if connection in self._containers:
             self._changed()
 
     def refresh(self) -> None:
@@ -68,7 +87,7 @@ class Containers(Evidence):
     def verdict(self, member: Member) -> Verdict:
         if member.connection in self._ended:
             return Verdict.ENDED
-        if member.connection in self._names:
+        if member.connection in self._containers:
             address = member.connection.ctx.client_host
             self._awaited.setdefault(address, set()).add(member.connection)
             if address not in self._watched:
@@ -76,15 +95,26 @@ class Containers(Evidence):
                 self._new_tasks.send_nowait(partial(self._watch, address))
         return Verdict.UNKNOWN
 
+    def container_of(self, member: Member) -> Container | None:
+        """Returns the container of the member's latest connection, if its MAC address is known."""
+        container = self._containers.get(member.connection)
+        return container if container and container.mac else None
+
+    def verdict_on(self, remembered: Container) -> Verdict:
+        latest = self._latest.get(remembered.name)
+        return Verdict.ENDED if latest and self._containers[latest].replaces(remembered) else Verdict.UNKNOWN
+
     async def run(self) -> None:
         async with trio.open_nursery() as nursery:
             async for task in self._tasks:
                 nursery.start_soon(task)
 
     async def _identify(self, connection: Connection, advertised_host: str) -> None:
-        if name := await self._query(partial(_container_of, connection, advertised_host)):
-            self._names[connection] = name
+        if container := await self._query(partial(_look_up, connection, advertised_host)):
+            name = container.name
+            self._containers[connection], self._latest[name] = container, connection
             logger.debug("Port %d of a group member belongs to the container %s", connection.ctx.client_port, name)
+            self.on_found()
             if not connection.is_open:
                 self._changed()
 
@@ -94,9 +124,9 @@ class Containers(Evidence):
         while connections := self._awaited.get(address):
             now, closed_at = trio.current_time(), max(self._closed_at[connection] for connection in connections)
             if is_query_due(now - closed_at, now - queried_at):
-                queried_at, names = now, {self._names[connection] for connection in connections}
-                if stopped := await self._query(partial(docker_names.stopped, names, address)):
-                    self._ended.update(connection for connection in connections if self._names[connection] in stopped)
+                queried_at, names = now, {connection: self._containers[connection].name for connection in connections}
+                if stopped := await self._query(partial(docker_names.stopped, set(names.values()), address)):
+                    self._ended.update(connection for connection, name in names.items() if name in stopped)
                     self._changed()
             await trio.sleep(SHORT_INTERVAL)
         self._watched.remove(address)
@@ -111,8 +141,10 @@ class Containers(Evidence):
         return None
 
 
-def _container_of(connection: Connection, advertised_host: str) -> str | None:
-    """Returns the name of the client's container, unless the advertised host is a proxy. Blocks."""
+def _look_up(connection: Connection, advertised_host: str) -> Container | None:
+    """Returns the client's container, unless the advertised host is a proxy. Blocks."""
     if connection.is_open and docker_names.is_available() and is_local_host(advertised_host):
-        return docker_names.container_at(connection.ctx.client_host)
+        address, now = connection.ctx.client_host, time.monotonic()  # first, so that a slow lookup is not the later one
+        if name := docker_names.container_at(address):
+            return Container(name, mac_address(address), now)
     return None

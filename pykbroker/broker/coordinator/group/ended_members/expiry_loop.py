@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 import trio
 
-from pykbroker.broker.coordinator.group.ended_members.containers_loop import Containers
+from pykbroker.broker.coordinator.group.ended_members.containers_loop import Container, Containers
 from pykbroker.broker.coordinator.group.ended_members.evidence import Connection, Evidence, Member, Verdict
+from pykbroker.broker.coordinator.group.ended_members.process_files import Origin
 from pykbroker.broker.coordinator.group.ended_members.processes_loop import LocalProcesses
 from pykbroker.broker.coordinator.group.ended_members.remembered_loop import RememberedProcesses
 from pykbroker.broker.coordinator.group.ended_members.streams_threads import RestartedThreads
@@ -44,10 +45,10 @@ class EndedMembers:
         self._evidence: list[Evidence] = [
             processes := LocalProcesses(broker, self._changed),
             RestartedThreads(broker, self._changed, processes, self._find),
-            Containers(broker, self._changed),
+            containers := Containers(broker, self._changed),
         ]
-        self._processes = processes
-        self._remembered = RememberedProcesses(broker, processes, self._members, self._changed)
+        self._processes, self._containers = processes, containers
+        self._remembered = RememberedProcesses(broker, processes, containers, self._members, self._changed)
         self._ended_absent: set[tuple[str, str]] = set()  # the absent members whose end has been reported
 
     def _changed(self) -> None:
@@ -77,7 +78,7 @@ class EndedMembers:
         self._remembered.moved(member)
 
     def loaded(self, shard: "GroupShard") -> None:
-        """Checks the members of a loaded shard by their remembered processes, until they reconnect."""
+        """Checks the members of a loaded shard by their remembered origins, until they reconnect."""
         self._remembered.loaded((group.group_id, member_id) for group in shard.groups for member_id in group.members)
 
     def disconnected(self, addresses: object) -> None:
@@ -120,13 +121,18 @@ class EndedMembers:
     def _check_absent(self) -> bool:
         """Does the same for the members that have not reconnected since their group was loaded."""
         reported, self._ended_absent = self._ended_absent, set()
-        for key, holders in list(self._remembered.absent.items()):
+        for key, origin in list(self._remembered.absent.items()):
             if (listed := self._find(*key)) is None or getattr(listed, "instance_id", None) is not None:
                 self._remembered.left(key)
-            elif self._processes.verdict_on(holders) == Verdict.ENDED:
+            elif self._verdict_on(origin) == Verdict.ENDED:
                 self._end(*key, is_reported=key in reported, is_loaded=True)
                 self._ended_absent.add(key)
         return bool(self._remembered.absent)
+
+    def _verdict_on(self, origin: Origin) -> Verdict:
+        if isinstance(origin, Container):
+            return self._containers.verdict_on(origin)
+        return self._processes.verdict_on(origin)
 
     def _end(self, group_id: str, member_id: str, *, is_reported: bool, is_loaded: bool) -> None:
         """Call this until the member is gone, because a classic session does not expire during JoinGroup."""

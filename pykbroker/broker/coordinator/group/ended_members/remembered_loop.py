@@ -1,7 +1,7 @@
-"""Remembers the members' processes for the next coordinator, which may be this broker after a restart.
+"""Remembers the members' processes and containers for the next coordinator, which may be this broker after a restart.
 
 A member is absent from the load of its group until its next join or heartbeat. Its connection to this coordinator
-cannot be open, so the end of its remembered processes is enough to expire its session.
+cannot be open, so the end of its remembered processes or container is enough to expire its session.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -11,8 +11,9 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
+from pykbroker.broker.coordinator.group.ended_members.containers_loop import Container, Containers
 from pykbroker.broker.coordinator.group.ended_members.evidence import Member
-from pykbroker.broker.coordinator.group.ended_members.process_files import MemberKey, ProcessFiles
+from pykbroker.broker.coordinator.group.ended_members.process_files import MemberKey, Origin, ProcessFiles
 from pykbroker.broker.coordinator.group.ended_members.processes_loop import LocalProcesses
 from pykbroker.errors import KafkaError
 from pykbroker.system.socket_holders import Holder
@@ -26,23 +27,25 @@ _UNKNOWN: Final = frozenset[Holder]()
 
 
 class RememberedProcesses:
-    """Keeps the files equal to what `processes` knows about `members`. Start run() in a nursery."""
+    """Keeps the files equal to what `processes` and `containers` know about `members`. Start run() in a nursery."""
 
     def __init__(
         self,
         broker: "Services",
         processes: LocalProcesses,
+        containers: Containers,
         members: Mapping[MemberKey, Member],
         changed: Callable[[], None],
     ) -> None:
         self._broker, self._processes, self._members, self._changed = broker, processes, members, changed
-        self.absent: dict[MemberKey, frozenset[Holder]] = {}
+        self._containers = containers
+        self.absent: dict[MemberKey, Origin] = {}
         self._files = ProcessFiles(broker.cluster_id)
-        self._stored: dict[MemberKey, frozenset[Holder]] = {}  # what this broker has written
+        self._stored: dict[MemberKey, Origin] = {}  # what this broker has written
         self._outdated: set[MemberKey] = set()
         self._unread: set[MemberKey] = set()
         self._has_work = trio.Event()
-        processes.on_found = self._wake
+        processes.on_found = containers.on_found = self._wake
 
     def _wake(self) -> None:
         self._has_work.set()
@@ -55,7 +58,7 @@ class RememberedProcesses:
     def moved(self, member: Member) -> None:
         """Notes a member's new connection, about which its file proves nothing."""
         key = member.group_id, member.member_id
-        self._processes.add_earlier(member, self.absent.pop(key, _UNKNOWN))
+        self._add_earlier(member, self.absent.pop(key, _UNKNOWN))
         if self._stored.get(key) != _UNKNOWN:
             self._discard(key)
         self._wake()
@@ -67,6 +70,10 @@ class RememberedProcesses:
         """
         self._stored.pop(key, None)
         self.absent.pop(key, None)
+
+    def _add_earlier(self, member: Member, origin: Origin) -> None:
+        if not isinstance(origin, Container):
+            self._processes.add_earlier(member, origin)
 
     def _discard(self, key: MemberKey) -> None:
         if self._coordinates(key):  # otherwise the file belongs to the next coordinator
@@ -101,21 +108,21 @@ class RememberedProcesses:
             if self._outdated:
                 self._files.write(dict.fromkeys(self._outdated, _UNKNOWN))
 
-    def _changes(self, renews: bool) -> dict[MemberKey, frozenset[Holder]]:
+    def _changes(self, renews: bool) -> dict[MemberKey, Origin]:
         """Returns the files to replace, and counts them as written."""
-        changes = dict.fromkeys(self._outdated, _UNKNOWN)
+        changes: dict[MemberKey, Origin] = dict.fromkeys(self._outdated, _UNKNOWN)
         for key, member in self._members.items():
-            holders = frozenset(self._processes.holders_of(member))
-            if (renews or key in changes or holders != self._stored.get(key)) and self._coordinates(key):
-                changes[key] = self._stored[key] = holders
+            origin = self._containers.container_of(member) or frozenset(self._processes.holders_of(member))
+            if (renews or key in changes or origin != self._stored.get(key)) and self._coordinates(key):
+                changes[key] = self._stored[key] = origin
         self._outdated = set()
         return changes
 
     async def _read(self) -> None:
         keys, self._unread = self._unread, set()
-        for key, holders in (await trio.to_thread.run_sync(self._files.read, keys)).items():
+        for key, origin in (await trio.to_thread.run_sync(self._files.read, keys)).items():
             if (member := self._members.get(key)) is not None:
-                self._processes.add_earlier(member, holders)
+                self._add_earlier(member, origin)
             elif key not in self._outdated:
-                self.absent[key] = holders
+                self.absent[key] = origin
         self._changed()

@@ -30,7 +30,7 @@ def runtime_folder() -> str:
 
 
 def members_folder() -> str:
-    """Returns the folder with the processes of group members, which may not exist. Raises OSError."""
+    """Returns the folder with the processes and containers of group members, which may not exist. Raises OSError."""
     return f"{runtime_folder()}/members"
 
 

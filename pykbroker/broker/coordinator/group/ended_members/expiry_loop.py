@@ -11,7 +11,7 @@ from pykbroker.broker.coordinator.group.ended_members.containers_loop import Con
 from pykbroker.broker.coordinator.group.ended_members.evidence import Connection, Evidence, Member, Verdict
 from pykbroker.broker.coordinator.group.ended_members.process_files import Origin
 from pykbroker.broker.coordinator.group.ended_members.processes_loop import LocalProcesses
-from pykbroker.broker.coordinator.group.ended_members.remembered_loop import RememberedProcesses
+from pykbroker.broker.coordinator.group.ended_members.remembered_loop import RememberedMembers
 from pykbroker.broker.coordinator.group.ended_members.streams_threads import RestartedThreads
 from pykbroker.broker.coordinator.group.member_timers import session_timer
 from pykbroker.broker.coordinator.shard import Outcome
@@ -48,7 +48,7 @@ class EndedMembers:
             containers := Containers(broker, self._changed),
         ]
         self._processes, self._containers = processes, containers
-        self._remembered = RememberedProcesses(broker, processes, containers, self._members, self._changed)
+        self._remembered = RememberedMembers(broker, processes, containers, self._members, self._changed)
         self._ended_absent: set[tuple[str, str]] = set()  # the absent members whose end has been reported
 
     def _changed(self) -> None:

@@ -26,7 +26,7 @@ RENEWAL_INTERVAL: Final = 3600.0  # systems delete old files in /tmp, and so doe
 _UNKNOWN: Final = frozenset[Holder]()
 
 
-class RememberedProcesses:
+class RememberedMembers:
     """Keeps the files equal to what `processes` and `containers` know about `members`. Start run() in a nursery."""
 
     def __init__(

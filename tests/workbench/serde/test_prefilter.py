@@ -32,6 +32,30 @@ _AVRO = {
     "reference": record("Reference", a=["string", "Color"]),
 }
 _PROTO = 'syntax = "proto2"; message M { optional bytes a = 1; }'
+# For each type of Protobuf: its declaration, a common value, and rare values by the filter that finds them.
+_PROTOBUF_TYPES = {
+    "string": ("optional string a = 1;", "x", {"a = tea": "tea", "a = Zoë": "Zoë", f"a = {_UUID.hex}": str(_UUID)}),
+    "bytes": ("optional bytes a = 1;", b"x", {"a = tea": b"tea", "a = /0FC": b"\xffAB", f"a = {_UUID}": _UUID.bytes}),
+    "enum": (
+        "optional E a = 1; enum E { option allow_alias = true; x = 0; tea = 1; chai = 1; }",
+        "x",
+        {"a = tea": "tea", "a = chai": "tea", "a = 1": "tea"},
+    ),
+    "imported enum": ("optional google.type.DayOfWeek a = 1;", "MONDAY", {"a = FRIDAY": "FRIDAY"}),
+    "enum default": ("map<string, E> a = 1; enum E { tea = 0; x = 1; }", {"k": "x"}, {"a.k = tea": {"k": "tea"}}),
+    "default": ('optional string a = 1 [default = "tea"];', "x", {"a = tea": "tea", "a = null": None}),
+    "wrapper": ("optional google.protobuf.BytesValue a = 1;", b"x", {'a = "dGU="': b"te", 'a = ""': b""}),
+    "map": ("map<int32, bytes> a = 1;", {1: b"x"}, {"a.1 = tea": {1: b"tea"}, 'a.1 = "dA=="': {1: b"t"}}),
+    "struct": ("optional google.protobuf.Value a = 1;", "x", {"a.b = tea": {"b": "tea"}, "a = true": True}),
+    "any": (
+        "optional google.protobuf.Any a = 1; message N { optional E b = 1; } enum E { x = 0; tea = 1; }",
+        {"@type": "t/M.N", "b": "x"},
+        {"a.b = tea": {"@type": "t/M.N", "b": "tea"}, "a.value = dGVh": {"type_url": "t/U", "value": b"tea"}},
+    ),
+    "field mask": ("optional google.protobuf.FieldMask a = 1;", "x", {"a = greenTea": "greenTea", "a = b,c": "b,c"}),
+    "number": ("optional double a = 1;", 1.0, {"a = 1e3": 1000.0, "a = NaN": "NaN", "a = inf": "Infinity"}),
+    "duration": ("optional google.protobuf.Duration a = 1;", "1s", {"a = PT2M": "120s"}),
+}
 _SCHEMAS = {
     name: parse(schema, parse(_COLOR)) if name == "reference" else parse(schema) for name, schema in _AVRO.items()
 }
@@ -164,7 +188,24 @@ def test_both_front_ends_give_the_results_of_decoding_every_record(kit, ids, con
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("kind", ["json", "text", "json schema"])
+@pytest.mark.parametrize(("seed", "name"), list(enumerate(_PROTOBUF_TYPES)))
+def test_no_type_of_protobuf_hides_a_match(kit, ids, consume, seed, name):
+    random, (declaration, common, rare) = Random(seed), _PROTOBUF_TYPES[name]
+    text = f'syntax = "proto2"; message M {{ {declaration} }}'
+    schema_id, schema = kit.register_schema(f"p{seed}", text, schema_type="PROTOBUF"), ProtobufSchema.parse(text, {})
+    places = dict(zip(rare, random.sample(range(110, 200), len(rare)), strict=True))
+    values = {places[where]: value for where, value in rare.items()}
+    stored = (framed(schema_id, schema.encode({"a": values.get(number, common)})) for number in range(200))
+    topic = topic_with(kit, [*({"value": value} for value in stored), *generated(random, ids, "protobuf", False)])
+    for where, place in places.items():
+        expected = slowly(consume, topic, where)
+        assert b"%d" % place in expected[1].split(), where
+        assert consume(topic, where) == expected, where
+        assert search(kit, topic, where, oldest_first=True) == slowly(search, kit, topic, where, oldest_first=True)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["json", "text", "json schema", "protobuf"])
 def test_only_the_first_records_and_those_with_the_text_are_decoded(kit, ids, consume, monkeypatch, kind):
     values = [encoded(ids, kind, f"item-{number}-") for number in range(1000)]
     values[500] = values[500][:-2]  # is damaged, and cannot match

@@ -9,7 +9,7 @@ from typing import Final
 from pykbroker.workbench.schemas.base import MAX_SCHEMA_DEPTH, DataError
 from pykbroker.workbench.schemas.protobuf import linker, wire
 from pykbroker.workbench.schemas.protobuf.special_types import Forms
-from pykbroker.workbench.schemas.protobuf.tree import Field, File, Message, Node, Scope
+from pykbroker.workbench.schemas.protobuf.tree import Enum, Field, File, Message, Node, Scope
 
 _MAX_COPIED_BYTES: Final = 4096  # bytes are faster to read than a view, but each level of nesting copies them
 
@@ -41,6 +41,10 @@ class Catalog:
     def extensions(self) -> dict[tuple[str, int], Field]:
         """Returns all extensions by the full name of their message and their number."""
         return {key: field for file in self._files for key, field in file.extension_fields.items()}
+
+    @cached_property
+    def enum_symbols(self) -> frozenset[str]:
+        return frozenset(name for node in self.symbols.values() if isinstance(node, Enum) for name in node.numbers)
 
     def message_for_url(self, type_url: object) -> Message | None:
         """Returns the message that the `type_url` of an Any names. Nothing is fetched."""

@@ -109,6 +109,10 @@ class ProtobufSchema(Schema):
         """Returns the full names of the messages, each before its nested ones."""
         return [message.full_name for message in self._catalog.root.walk() if not message.is_entry]
 
+    def may_make_up(self, text: str) -> bool:
+        """Returns whether a decoded value can show `text` without storing it, as an enum's symbol or a field mask."""
+        return text in self._catalog.enum_symbols or "google.protobuf.FieldMask" in self._catalog.symbols
+
     @property
     def has_custom_options(self) -> bool:
         return any(option.path[0].startswith("(") for node, _ in self.file.nodes() for option in node.options)

@@ -19,16 +19,17 @@ class ByteSearch:
     """Looks for every encoding of `text`. `number` and `uuid` are its other meanings, if it has them.
 
     With `is_for_lower_case`, it is given data after bytes.lower(), and finds the text in any case of ASCII.
+    `other_form` is a further encoding to look for.
     """
 
-    def __init__(self, text: str, *, is_for_lower_case: bool = False) -> None:
+    def __init__(self, text: str, *, is_for_lower_case: bool = False, other_form: bytes = b"") -> None:
         plain = max(_HAS_SHORT_ESCAPE.split(text), key=len)
         escaped = plain + plain.swapcase() * is_for_lower_case + _IN_ESCAPES
         units = {unit for char in escaped for unit in char.encode("utf-16-be").hex(" ", 2).split()}
         self._escape = re.compile(rf"\\u(?i:{'|'.join(sorted(units))})".encode())
         self.number = int(text) if _INTEGER.fullmatch(text) and -(2**63) <= int(text) < 2**64 else None
         self.uuid = bytes.fromhex(text.replace("-", "")) if _UUID.fullmatch(text) else None
-        forms = [plain.encode(), *_binary_forms(self.number), *filter(None, [self.uuid])]
+        forms = [plain.encode(), *_binary_forms(self.number), *filter(None, [self.uuid, other_form])]
         forms = [form.lower() for form in forms] if is_for_lower_case else forms
         self._forms = tuple(dict.fromkeys([*forms, _COMPRESSED_AVRO]))
         self._rare_forms = [form for form in forms if len(form.strip(b"\0\xff")) >= _RARE_BYTES]

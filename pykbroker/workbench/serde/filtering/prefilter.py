@@ -5,6 +5,7 @@ accepted. So a record with an unknown schema id still reaches the filter. A dama
 """
 
 import re
+from base64 import b64decode
 from collections.abc import Callable, Collection, Iterator
 from itertools import chain
 from typing import TYPE_CHECKING, Final, cast
@@ -14,7 +15,7 @@ from pykbroker.errors import MalformedFrame
 from pykbroker.record.batch import BatchHeader
 from pykbroker.record.reader import BatchRecord, iterate_payload
 from pykbroker.record.runs import PartPattern, iterate_run, record_starts, split
-from pykbroker.workbench.schemas.base import AVRO, JSON, Schema
+from pykbroker.workbench.schemas.base import AVRO, JSON, PROTOBUF, Schema
 from pykbroker.workbench.serde.decoding import Lookup
 from pykbroker.workbench.serde.filtering.byte_search import ByteSearch
 from pykbroker.workbench.serde.filtering.comparison import Comparison
@@ -31,12 +32,13 @@ from pykbroker.workbench.serde.framing import (
 
 if TYPE_CHECKING:
     from pykbroker.workbench.schemas.avro.schema import AvroSchema
+    from pykbroker.workbench.schemas.protobuf.schema import ProtobufSchema
 
 _RUN_RECORDS: Final = 128  # are ruled out together
 _MAX_SCHEMAS: Final = 100  # each one compiles a pattern again
 _MIN_GAIN: Final = 3  # ruling out pays if it leaves at most one in this many records
 _MAX_PAUSE_RECORDS: Final = 50_000
-_BASE64: Final = re.compile(r"([A-Za-z0-9+/=]{4})+")
+_BASE64: Final = re.compile(r"([A-Za-z0-9+/]{4})*[A-Za-z0-9+/]{2}([A-Za-z0-9+/][A-Za-z0-9+/=]|==)")
 # Avro's bytes are read as Latin-1, and invalid text gets replacement characters.
 _NOT_STORED_AS_UTF_8: Final = re.compile("[\x80-\xff\ud800-\udfff\ufffd]")
 _JSON_IN_UTF_8: Final = b'{"'  # JSON with a schema may also be UTF-16
@@ -174,8 +176,11 @@ class Prefilter:
     def _is_stored_by(self, schema: Schema) -> bool:
         """Returns whether a value of the schema can equal the texts only if it stores them.
 
-        Avro is read with the writer's schema, which applies no default. Protobuf's decoder adds defaults and base64.
+        Avro is read with the writer's schema, which applies no default. An absent field of Protobuf is null, zero,
+        empty or an enum's symbol, whichever default it declares.
         """
+        if schema.TYPE == PROTOBUF:
+            return not any(map(cast("ProtobufSchema", schema).may_make_up, self._texts))
         if schema.TYPE != AVRO:
             return schema.TYPE == JSON
         from pykbroker.workbench.schemas.avro.model import Enum
@@ -188,7 +193,8 @@ def _searches_of(condition: Condition) -> list[ByteSearch]:
     """Returns a search for each spelling of the literal."""
     text, uuid = condition.literal.text, condition.literal.uuid
     spellings = {text.lower(), str(UUID(bytes=uuid))} if uuid else {_fixed_piece(text)}
-    return [ByteSearch(spelling, is_for_lower_case=True) for spelling in spellings]
+    data = b64decode(text) if _BASE64.fullmatch(text) else b""  # Protobuf's bytes are shown in base64
+    return [ByteSearch(spelling, is_for_lower_case=True, other_form=data) for spelling in spellings]
 
 
 def _fixed_piece(text: str) -> str:

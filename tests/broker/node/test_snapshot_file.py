@@ -1,5 +1,6 @@
 """A snapshot's file is complete and private, and a bad one is rejected before anything is written."""
 
+import errno
 import json
 import os
 import stat
@@ -163,6 +164,16 @@ def test_all_files_are_private_and_synced(data, tmp_path, monkeypatch):
     for path in (out, *out.rglob("*")):
         assert stat.S_IMODE(path.stat().st_mode) & 0o077 == 0, path
         assert path.stat().st_ino in synced or path.name in (log_dir.LOCK, log_dir.RESTORED), path
+
+
+def test_a_failed_sync_stops_the_unpacking_before_the_metadata(tmp_path, monkeypatch):
+    def fail(fd):
+        raise OSError(errno.EIO, "the disk has failed")
+
+    monkeypatch.setattr(system, "sync_file", fail)
+    with pytest.raises(OSError, match="the disk has failed"):
+        Snapshot(str(GOLDEN)).unpack(str(tmp_path))
+    assert not {log_dir.METADATA_DIRECTORY, log_dir.META_PROPERTIES} & set(os.listdir(tmp_path))
 
 
 @pytest.mark.parametrize("file", [f"{99:020}.log", f"{99:020}-{1:010}.checkpoint", "saved-9-0123abcd.zip"])

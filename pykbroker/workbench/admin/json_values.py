@@ -12,6 +12,7 @@ from typing import Any, Literal, NamedTuple, Union, get_args, get_origin, get_ty
 from pykbroker.text import json_text
 from pykbroker.workbench.serde.json_bytes import bytes_from_json, bytes_to_json
 from pykbroker.workbench.serde.record import Record, SentBytes
+from pykbroker.workbench.serde.temporary.spool import Spool
 
 Schema = dict[str, Any]
 _PLAIN = {NoneType: "null", bool: "boolean", int: "integer", float: "number", str: "string"}
@@ -60,6 +61,8 @@ def shape_of(kind: Any) -> Shape:
         return Shape(_BYTES, _read_bytes)
     if kind is SentBytes:
         return Shape(_BYTES, _read_sent_bytes)
+    if kind == bytes | Spool:  # an upload's file is not part of its JSON
+        return Shape(_BYTES, lambda value, name: value if isinstance(value, Spool) else _read_bytes(value, name))
     if kind in _PLAIN:
         return _plain(kind)
     if origin in (Union, UnionType):

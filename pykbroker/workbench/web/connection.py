@@ -3,6 +3,7 @@
 import socket
 from collections.abc import Awaitable, Callable
 from contextlib import aclosing, suppress
+from functools import partial
 from http import HTTPStatus
 from time import monotonic
 from typing import Any, NoReturn
@@ -10,7 +11,8 @@ from typing import Any, NoReturn
 import h11
 import trio
 
-from pykbroker.broker.pending import NowOrLater, eventually
+from pykbroker.broker.pending import NowOrLater, eventually, in_thread
+from pykbroker.workbench.serde.temporary.spool import Spool
 from pykbroker.workbench.web.messages import MAX_SAVED_TOPIC_BYTES, STREAM, STREAM_COMMENT, HttpError, Request, Response
 
 MAX_BODY_BYTES = 16 * 2**20
@@ -60,6 +62,8 @@ class Connection:
             try:
                 while request := await self._receive():
                     await self._answer_while_wanted(request)
+                    if request.file:
+                        request.file.close()  # an idle connection must not keep the disk space
                     if self._http.our_state is not h11.DONE or self._http.their_state is not h11.DONE:
                         return
                     self._http.start_next_cycle()
@@ -83,13 +87,19 @@ class Connection:
         self._check_size(int(headers.get("content-length", 0)))
         if self._http.they_are_waiting_for_100_continue:
             await self._send(h11.InformationalResponse(status_code=100, headers=[], reason="Continue"))
-        body = bytearray()
+        body, size, file = bytearray(), 0, None
         while isinstance(event := await self._next(deadline), h11.Data):
-            body += event.data
-            self._check_size(len(body))
+            self._check_size(size := size + len(event.data))
+            if file:
+                await _append(file, event.data)
+            elif request.is_upload and b"\n" in event.data:
+                body, _, rest = (body + event.data).partition(b"\n")
+                await _append(file := Spool(), bytes(rest))
+            else:
+                body += event.data
             if request.is_upload:  # A large upload needs no faster connection than the largest other request.
                 deadline += TRANSFER_TIMEOUT * len(event.data) / MAX_BODY_BYTES
-        return request._replace(body=bytes(body))
+        return request._replace(body=bytes(body), file=file)
 
     def _check_size(self, size: int) -> None:
         limit = MAX_BODY_BYTES + (MAX_SAVED_TOPIC_BYTES if self._request.is_upload else 0)
@@ -204,3 +214,10 @@ async def _before[T](deadline: float, step: Callable[[Any], Awaitable[T]], argum
         with trio.move_on_after(left):
             return await step(argument)
     raise TimeoutError
+
+
+async def _append(file: Spool, data: bytes) -> None:
+    try:
+        await in_thread(partial(file.append, data))
+    except ValueError as error:
+        raise HttpError(507, str(error)) from None

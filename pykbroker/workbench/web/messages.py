@@ -6,6 +6,7 @@ from http import HTTPStatus
 from typing import Any, NamedTuple
 
 from pykbroker.text import json_text
+from pykbroker.workbench.serde.temporary.spool import Spool
 
 JSON = "application/json"
 # The page uploads a file as a line of JSON followed by the file's bytes. Parsing a large file as base64 in JSON would
@@ -39,7 +40,7 @@ class HttpError(Exception):
 
 
 class Request(NamedTuple):
-    """The names of `headers` are in lower case."""
+    """The names of `headers` are in lower case. The `body` of an upload is its first line, and `file` has the rest."""
 
     method: str
     path: str
@@ -47,6 +48,7 @@ class Request(NamedTuple):
     headers: Mapping[str, str]
     body: bytes = b""
     client_host: str = "127.0.0.1"
+    file: Spool | None = None
 
     @property
     def is_upload(self) -> bool:
@@ -58,9 +60,8 @@ class Request(NamedTuple):
         The file of an upload becomes the field `content`.
         """
         if self.is_upload:
-            line, _, content = self.body.partition(b"\n")
-            fields = self._replace(headers={}, body=line).json()
-            return fields | {"content": content} if isinstance(fields, dict) else fields
+            fields = self._replace(headers={}).json()
+            return fields | {"content": self.file or b""} if isinstance(fields, dict) else fields
         try:
             value = json_text.loads(self.body) if self.body.strip() else None
         except (ValueError, RecursionError) as error:

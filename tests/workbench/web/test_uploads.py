@@ -1,6 +1,8 @@
 """The page's uploads, which are a line of JSON followed by the file's bytes."""
 
 import json
+import subprocess
+import sys
 
 import pytest
 
@@ -17,7 +19,7 @@ EMPTY_RECORD = saved_topic.record_line(NewRecord(b"", b"", partition=0, timestam
 
 @pytest.fixture(scope="module")
 def broker():
-    with served("--topic=t") as broker:
+    with served("--topic=t", "--topic=large") as broker:
         yield broker
 
 
@@ -31,10 +33,14 @@ def test_the_largest_download_is_within_the_limit_of_records():
 
 
 def test_a_saved_topic_may_be_larger_than_other_requests(broker):
-    line = saved_topic.record_line(NewRecord(b"x" * 900_000, partition=0))
-    saved = saved_topic.head_line("t", 1, {}, []) + line * 19 + saved_topic.END_LINE
+    values = [bytes([letter]) * 900_000 for letter in b"abcdefghijklmnopqrs"]
+    lines = [saved_topic.record_line(NewRecord(value, partition=0)) for value in values]
+    saved = saved_topic.head_line("t", 1, {}, []) + "".join(lines)
     assert len(saved) > MAX_BODY_BYTES
-    assert upload(broker, saved) == (200, 19)
+    assert upload(broker, saved, topic="large")[0] == 400  # its end is missing
+    assert upload(broker, saved + saved_topic.END_LINE, topic="large") == (200, 19)
+    command = [sys.executable, "-m", "pykbroker", "consume", "large", "-e", "-b", broker.bootstrap]
+    assert subprocess.check_output(command).split() == values
 
 
 @pytest.mark.full

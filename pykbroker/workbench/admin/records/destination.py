@@ -178,7 +178,7 @@ class OwnTopic:
         listed = list(records)
         target = trio.from_thread.run(self._cluster.brokers.call_any, target_of, self.name)
         if target is None:
-            raise LookupError(f"the topic {self.name} was deleted before its records were written")
+            raise LookupError(f"the topic {self.name} was deleted before all its records were written")
         in_rounds = isinstance(self._cluster, LocalCluster)  # only in-process brokers record the order of arrival
         batches = encode_batches(
             target, listed, self._round_robin, self._hashing, in_rounds=in_rounds, may_compress=self._may_compress

@@ -4,10 +4,11 @@ After the last write, any number of threads and forked processes may read, becau
 All methods raise ValueError if the temporary file fails.
 """
 
+import io
 import marshal
 import weakref
 from array import array
-from collections.abc import Iterable, Iterator
+from collections.abc import Buffer, Iterable, Iterator
 from contextlib import suppress
 from itertools import chain, pairwise
 from typing import IO, Any
@@ -49,7 +50,7 @@ class Spool:
             self._flush()
 
     def read(self, start: int, end: int) -> bytes:
-        """Returns the data of one call of append()."""
+        """Returns the data from `start` on. It may end before `end`, unless it is that of one call of append()."""
         if self._file is None or start >= self._written:
             return bytes(self._buffer[start - self._written : end - self._written])
         try:
@@ -113,6 +114,23 @@ class Spool:
             ) from None
 
 
+class SpoolReader(io.RawIOBase):
+    """Reads the data of append() as a file. Closing it leaves the spool open."""
+
+    def __init__(self, spool: Spool) -> None:
+        self._spool, self._position = spool, 0
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Buffer) -> int:
+        view = memoryview(buffer)
+        data = self._spool.read(self._position, self._position + len(view))
+        view[: len(data)] = data
+        self._position += len(data)
+        return len(data)
+
+
 class RecordSpool(Spool):
     """Iterates the records that have gone through passing(), any number of times."""
 
@@ -121,13 +139,29 @@ class RecordSpool(Spool):
         for record in records:
             yield record
             block.append(record)
-            size += _RECORD_BYTES + len(record.value or b"") + len(record.key or b"")
-            for name, value in record.headers or ():
-                size += _RECORD_BYTES + len(name) + len(value or b"")
-            if size >= _BLOCK_BYTES:
+            if (size := size + _memory_of(record)) >= _BLOCK_BYTES:
                 self.add(tuple(zip(*block, strict=True)))
                 block, size = [], 0
         self.add(tuple(zip(*block, strict=True)))
 
     def __iter__(self) -> Iterator[NewRecord]:
         return map(new_record, chain.from_iterable(zip(*columns, strict=True) for columns in self.blocks()))
+
+
+def pieces(records: Iterable[NewRecord], max_bytes: int) -> Iterator[list[NewRecord]]:
+    """Yields the records in lists, each of which ends with the record that brings its memory to `max_bytes`."""
+    piece, size = [], 0
+    for record in records:
+        piece.append(record)
+        if (size := size + _memory_of(record)) >= max_bytes:
+            yield piece
+            piece, size = [], 0
+    if piece:
+        yield piece
+
+
+def _memory_of(record: NewRecord) -> int:
+    size = _RECORD_BYTES + len(record.value or b"") + len(record.key or b"")
+    for name, value in record.headers or ():
+        size += _RECORD_BYTES + len(name) + len(value or b"")
+    return size

@@ -3,8 +3,10 @@
 A saved topic is never encoded again, whichever schema is selected.
 """
 
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+import io
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from functools import partial
 from typing import NamedTuple
@@ -30,7 +32,8 @@ from pykbroker.workbench.serde.encoders import Choice, encoders_for_records, enc
 from pykbroker.workbench.serde.options import PAGE, ReadOptions
 from pykbroker.workbench.serde.record import NewRecord
 from pykbroker.workbench.serde.saved_topic import SavedTopic
-from pykbroker.workbench.serde.text import PEEK_BYTES, in_memory
+from pykbroker.workbench.serde.temporary.spool import RecordSpool, Spool, SpoolReader, pieces
+from pykbroker.workbench.serde.text import PEEK_BYTES, File, in_memory
 from pykbroker.workbench.web.api.endpoint import endpoint, with_warnings
 from pykbroker.workbench.web.api.records.producing import existing_target
 from pykbroker.workbench.web.messages import MAX_SAVED_TOPIC_BYTES, UPLOAD_PATH, Response
@@ -39,6 +42,7 @@ _RECORDS = "records"  # the format of records that were written by hand
 _MAX_FILE_BYTES, _MAX_RECORDS = 10_000_000, 200_000
 _MAX_SAVED_RECORDS = 3_000_000  # the page's largest download has fewer, even if they are empty
 _MAX_RECORD_BYTES = 200_000_000  # total size of all records, which can exceed the file's: CSV rows repeat column names
+_PIECE_BYTES = 8 << 20  # the memory of the records that are encoded together
 
 
 class Produced(NamedTuple):
@@ -92,10 +96,11 @@ async def upload_progress(cluster: Cluster, topic: str, name: str) -> UploadProg
 
 
 class _Upload(NamedTuple):
-    """A file, and how its records are made. `key` names a field or column."""
+    """A file, its first bytes, and how its records are made. `key` names a field or column."""
 
     name: str
-    content: bytes
+    content: bytes | Spool
+    head: bytes
     input: str | None
     key: str | None
     options: ReadOptions
@@ -106,7 +111,7 @@ class _Upload(NamedTuple):
 
 
 class _Topic(OwnTopic):
-    """The page neither creates a topic nor changes its retention."""
+    """The page neither creates a topic nor changes its retention. It writes in pieces, which limits the memory."""
 
     progress: _Progress
 
@@ -121,12 +126,18 @@ class _Topic(OwnTopic):
     def _rejection(self, error: RecordRejected) -> Exception:
         return ValueError(str(error))
 
+    def write(self, records: Iterable[NewRecord]) -> int:
+        for piece in pieces(records, _PIECE_BYTES):
+            self.progress.written = super().write(piece)
+        return self.progress.written or 0
+
     async def _send(self, target: Target, records: list[NewRecord], batches: list[Batch]) -> int:
+        progress, report = self.progress, partial(setattr, self.progress, "written")
         try:
-            return await send_all(self._cluster, target, records, batches, partial(setattr, self.progress, "written"))
+            return await send_all(self._cluster, target, records, batches, report, progress.written or 0)
         except (KafkaError, BrokerUnavailable) as error:
-            written = self.progress.written or 0
-            raise LookupError(f"Stopped after {written:,} of {len(records):,} records: {error}") from error
+            written = progress.written or 0
+            raise LookupError(f"Stopped after {written:,} of {progress.read:,} records: {error}") from error
 
 
 @endpoint("POST", UPLOAD_PATH, int | Produced, public=True)
@@ -134,7 +145,7 @@ async def produce_file(
     cluster: Cluster,
     topic: str,
     name: str,
-    content: bytes,
+    content: bytes | Spool,
     key: str = "",
     delimiter: str | None = None,
     header_row: int | None = None,
@@ -196,12 +207,13 @@ async def produce_file(
     value. `clock_change` is earlier or later, for times that daylight saving repeats or skips. `month_language` is
     croatian, czech or polish.
     """
-    is_saved = not input and saved_topic.is_start(content[:PEEK_BYTES])
+    head = await in_thread(lambda: _opened(content).read(PEEK_BYTES))
+    is_saved = not input and saved_topic.is_start(head)
     max_bytes, max_records = (
         (MAX_SAVED_TOPIC_BYTES, _MAX_SAVED_RECORDS) if is_saved else (_MAX_FILE_BYTES, _MAX_RECORDS)
     )
-    if len(content) > max_bytes:
-        raise ValueError(f"{name} has more than {max_bytes // 10**6} MB: use pykbroker {_command_for(content)}")
+    if (content.size if isinstance(content, Spool) else len(content)) > max_bytes:
+        raise ValueError(f"{name} has more than {max_bytes // 10**6} MB: use pykbroker {_command_for(head)}")
     warnings: list[str] = []
     # This runs in a thread, because ReadOptions may load a text encoding or a time zone.
     options = await in_thread(
@@ -227,10 +239,11 @@ async def produce_file(
     )
     await existing_target(cluster, topic)
     values, keys = Choice(schema, message, is_raw=raw), Choice(key_schema, key_message, is_raw=key_raw)
-    upload = _Upload(name, content, input, key if key.strip() else None, options, values, keys, load_dump, max_records)
+    key_name = key if key.strip() else None
+    upload = _Upload(name, content, head, input, key_name, options, values, keys, load_dump, max_records)
     choices, rules = LoadOptions(now, no_schemas, keep_ids, by_key, partitioner), rules_of(cluster, topic)
-    with cluster.part(_Running).upload(topic, name) as progress:
-        read = partial(_read, upload, OwnSchemas(cluster, topic), rules, choices, warnings.append, progress)
+    with cluster.part(_Running).upload(topic, name) as progress, closing(RecordSpool()) as spool:
+        read = partial(_read, upload, OwnSchemas(cluster, topic), rules, choices, warnings.append, progress, spool)
         checked, table = await in_waiting_thread(read)
         own = _Topic(cluster, topic, may_compress=isinstance(checked, SavedRecords), partitioner=partitioner)
         own.progress = progress
@@ -245,6 +258,7 @@ def _read(
     choices: LoadOptions,
     warn: Callable[[str], object],
     progress: _Progress,
+    spool: RecordSpool,
 ) -> tuple[Content, TableSummary | None]:
     name, content, options = upload.name, upload.content, upload.options
     if upload.input not in (None, _RECORDS, *input_file.FORMATS):
@@ -257,15 +271,24 @@ def _read(
     with _naming(name):
         if kind is None:
             reader = input_file.InputReader(input_file.InputFormat(name, upload.input, upload.key), options, *encoders)
-            saved, stream = None, reader.records(in_memory(content))
+            saved, stream = None, reader.records(in_memory(_opened(content).read()))  # it seeks
         else:
             saved, stream = _whole_records(upload, kind, schemas, rules, choices, warn)
-        records = list(_within_limits(progress.counting(stream), upload.max_records, "load" if saved else "produce"))
-    if not records:
-        raise ValueError(f"{name} holds no records{'' if content.strip() else ': it is empty'}")
+        stream = _within_limits(progress.counting(stream), upload.max_records, "load" if saved else "produce")
+        records: Iterable[NewRecord] = spool
+        if saved and not saved.is_dump:  # other files are small
+            deque(spool.passing(stream), maxlen=0)
+        else:
+            records = list(stream)
+    if not progress.read:
+        raise ValueError(f"{name} holds no records{'' if upload.head.strip() else ': it is empty'}")
     if saved:
         return SavedRecords(saved._replace(records=records), choices, rules, PAGE, warn), None
     return Rows(records, rules, PAGE, has_event_time=bool(options.timestamp_field)), reader.table
+
+
+def _opened(content: bytes | Spool) -> File:
+    return io.BufferedReader(SpoolReader(content), PEEK_BYTES) if isinstance(content, Spool) else in_memory(content)
 
 
 @contextmanager
@@ -280,10 +303,10 @@ def _kind_of_whole_records(upload: _Upload) -> str | None:
     """Returns what to call a file that `load` reads, or None if `produce` reads it."""
     if upload.input:
         return "a file of records" if upload.input == _RECORDS else None
-    if upload.load_dump and tool_of(in_memory(upload.content)) is not None:
+    if upload.load_dump and tool_of(_opened(upload.content)) is not None:
         return "a dump"
     decoding = upload.options if upload.options.encoding else None  # a saved topic is Unicode
-    return "a saved topic" if saved_topic.is_start(upload.content, decoding) else None
+    return "a saved topic" if saved_topic.is_start(upload.head, decoding) else None
 
 
 def _whole_records(
@@ -302,7 +325,7 @@ def _whole_records(
     # The dialog preselects any schema of the topic, which says nothing about a dump.
     values, keys = parts if is_handwritten else (Choice(message=part.message, is_raw=part.is_raw) for part in parts)
     return saved_topic.stream_file(
-        in_memory(upload.content),
+        _opened(upload.content),
         schemas.topic,
         warn,
         upload.options,
@@ -311,8 +334,7 @@ def _whole_records(
     )
 
 
-def _command_for(content: bytes) -> str:
-    head = content[:PEEK_BYTES]
+def _command_for(head: bytes) -> str:
     return "load" if saved_topic.is_start(head) or likely_tool(head) else "produce"
 
 

@@ -71,6 +71,8 @@ COMMANDS = {
     "help": "cli.help:main",
 }
 NAMES = tuple(COMMANDS)
+# These run a broker in their own process. They get no lazy imports, which would block its event loop.
+SERVING = ("serve", "demo", "run", "kits")
 
 COMPLETING = "_ARGCOMPLETE"  # the variable that a shell sets when Tab is pressed
 

@@ -3,19 +3,41 @@
 Exit codes: 0 success, 1 failure, 2 usage error, 130 interrupted by Ctrl-C.
 """
 
+import atexit
+import gc
 import os
 import sys
 from collections.abc import Sequence
 from typing import NoReturn
 
-from pykbroker.cli.commands import COMPLETING, run
+from pykbroker.cli.commands import COMMANDS, COMPLETING, SERVING, run
 from pykbroker.system import terminal
 from pykbroker.system.exit_codes import INTERRUPTED, exit_with
+
+_GC_THRESHOLD = 50_000  # imports, a poll or a batch keep thousands of objects alive, which are not garbage
 
 
 def entry_point() -> NoReturn:
     """Runs the command as the whole process, which dies of the signal that has stopped the command."""
+    if sys.argv[1:] and sys.argv[1] in COMMANDS.keys() - SERVING:
+        _tune_for_a_short_run()
     exit_with(main)
+
+
+def _tune_for_a_short_run() -> None:
+    """Makes garbage collections rare, and on Python 3.15 makes imports lazy. Child processes inherit neither."""
+    # Python skips frozen objects when it collects garbage at exit, which saves a tenth of a small command's time.
+    atexit.register(gc.freeze)
+    gc.set_threshold(_GC_THRESHOLD)
+    if sys.version_info >= (3, 15):
+        sys.set_lazy_imports_filter(_may_import_lazily)
+        sys.set_lazy_imports("all")
+
+
+def _may_import_lazily(importer: str | None, *_: object) -> bool:
+    """Returns false for other libraries, because they may rely on the side effects or the errors of their imports."""
+    package = (importer or "").partition(".")[0]
+    return package == "pykbroker" or package in sys.stdlib_module_names
 
 
 def main(arguments: Sequence[str] | None = None) -> int:

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from pykbroker.workbench.serde.schema_records import Encoder
 
 Warn = Callable[[str], object]
+_MAX_PARSED_BYTES = 8 * 2**20  # of a file; its records need up to five times as much memory
 _ENCODING_KEYS = ("schema", "key_schema", "message", "key_message")
 
 
@@ -48,6 +49,12 @@ class SavedRecords:
             return saved._replace(records=self._parsed)
         with _opened(self.file) as stream:
             return _stream(self.file, stream, lambda _: None, encoders)[0]
+
+    def for_several_passes(self) -> Iterable[NewRecord]:
+        """Returns the records of a small file as a list. A large file is parsed again at each pass."""
+        with _opened(self.file):
+            is_small = self.file.path.stat().st_size <= _MAX_PARSED_BYTES
+        return list(self) if is_small else self
 
     def __iter__(self) -> Iterator[NewRecord]:
         with _opened(self.file) as stream:

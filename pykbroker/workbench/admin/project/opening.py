@@ -117,6 +117,8 @@ def _checked(file: RecordsFile, saved: SavedTopic, partitions: int | None, warn:
     project = _Project(file, types, schemas)
     if own and saved.is_dump:
         saved = own.encoded(saved, partial(project.decoded_encoders, rules))
+    elif own:
+        saved = saved._replace(records=own.for_several_passes())
     rules = WriteRules(window=types.window, typed_roles=types.typed_roles)
     load = Load(saved, file.topic, partitions, LoadOptions.of(file), PROJECT, warn, rules)
     with naming(file):

@@ -129,6 +129,21 @@ def test_python_dash_m_runs_the_program() -> None:
     assert (done.returncode, done.stdout) == (0, f"pykbroker {__version__}\n")
 
 
+@pytest.mark.skipif(sys.version_info < (3, 15), reason="lazy imports need Python 3.15")
+@pytest.mark.parametrize(("arguments", "mode"), [("status", "all"), ("run", "normal"), ("--port 0", "normal")])
+def test_only_a_command_without_a_broker_imports_lazily(arguments: str, mode: str) -> None:
+    """Also checks that a child process does not inherit the mode."""
+    script = (
+        "import atexit, subprocess, sys, pykbroker.cli.main as program\n"
+        "show = 'import sys; print(sys.get_lazy_imports(), flush=True)'\n"
+        "atexit.register(lambda: exec(show) or subprocess.run([sys.executable, '-c', show]))\n"
+        "program.entry_point()"
+    )
+    command = [sys.executable, "-c", script, *arguments.split(), "--help"]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=True)
+    assert done.stdout.split()[-2:] == [mode, "normal"]
+
+
 @pytest.mark.parametrize("command", module.NAMES)
 def test_help_does_not_import_slow_modules(command: str) -> None:
     script = (

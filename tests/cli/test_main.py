@@ -129,19 +129,20 @@ def test_python_dash_m_runs_the_program() -> None:
     assert (done.returncode, done.stdout) == (0, f"pykbroker {__version__}\n")
 
 
-@pytest.mark.skipif(sys.version_info < (3, 15), reason="lazy imports need Python 3.15")
-@pytest.mark.parametrize(("arguments", "mode"), [("status", "all"), ("run", "normal"), ("--port 0", "normal")])
-def test_only_a_command_without_a_broker_imports_lazily(arguments: str, mode: str) -> None:
-    """Also checks that a child process does not inherit the mode."""
+@pytest.mark.parametrize(("arguments", "is_tuned"), [("status", True), ("run", False), ("--port 0", False)])
+def test_only_a_command_without_a_broker_imports_lazily_and_collects_rarely(arguments: str, is_tuned: bool) -> None:
+    """Also checks that a child process inherits neither. Python 3.14 has no lazy imports."""
+    is_lazy = "getattr(sys, 'get_lazy_imports', str)() == 'all'"
+    show = f"import gc, sys; print({is_lazy}, gc.get_threshold()[0] > 10_000, flush=True)"
     script = (
         "import atexit, subprocess, sys, pykbroker.cli.main as program\n"
-        "show = 'import sys; print(sys.get_lazy_imports(), flush=True)'\n"
+        f"show = {show!r}\n"
         "atexit.register(lambda: exec(show) or subprocess.run([sys.executable, '-c', show]))\n"
         "program.entry_point()"
     )
     command = [sys.executable, "-c", script, *arguments.split(), "--help"]
     done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=True)
-    assert done.stdout.split()[-2:] == [mode, "normal"]
+    assert done.stdout.splitlines()[-2:] == [f"{is_tuned and sys.version_info >= (3, 15)} {is_tuned}", "False False"]
 
 
 @pytest.mark.parametrize("command", module.NAMES)

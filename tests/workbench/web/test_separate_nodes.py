@@ -130,7 +130,7 @@ def test_records_are_written_and_read_at_any_node(nodes):
     for node in nodes.values():
         assert node.call("records", topic="orders") == waiting.result()
         assert node.call("describe_topic", topic="orders")["offsets"] == {number: [0, 1] for number in "012"}
-    assert nodes[1].call("sql", query="select sum(_value) as n from orders", start="1h")["rows"] == [{"n": 3}]
+    assert nodes[1].call("sql", query="select sum(_value) as n from orders")["rows"] == [{"n": 3}]
     assert len({node.call("save", topic="orders") for node in nodes.values()}) == 1
     assert nodes[3].call("copy", source="orders", target="copied") == 3
     assert nodes[3].call("records/find", topic="orders")["absent"] == [0, 1]

@@ -213,7 +213,9 @@ def test_member_that_keeps_joining_and_leaving_is_reported(billing):
 
 
 @both_protocols
+@pytest.mark.kafka(settings={"group.consumer.heartbeat.interval.ms": 500})
 def test_scaling_and_a_rolling_restart_are_not_reported(billing):
+    """librdkafka disconnects if a heartbeat takes longer than the interval, and may then close without leaving."""
     old = [billing.start("app") for _ in range(5)]
     billing.settle()
     for consumer in reversed(old):

@@ -70,8 +70,7 @@ class PykbrokerProcess(Served):
         super().__init__(data_dir.parent / f"{data_dir.name}.stderr")
         self.data_dir = data_dir
         self.settings = settings
-        # While the broker is down, the system may give a port of its own choice to another process.
-        self.port = port or cluster.free_ports(1)[0]
+        self.port = port
 
     @property
     def bootstrap(self) -> str:
@@ -79,7 +78,8 @@ class PykbrokerProcess(Served):
 
     def start(self) -> None:
         where = ("--host", "127.0.0.1", "--port", str(self.port), "--data-dir", str(self.data_dir))
-        self._serve(*where, *(part for setting in self.settings for part in ("--set", setting)))
+        ready = self._serve(*where, *(part for setting in self.settings for part in ("--set", setting)))
+        self.port = int(ready.rsplit(":", 1)[1])
 
 
 @contextmanager

@@ -44,6 +44,10 @@ class RemoteLog:
         """Unlike Fetch, this fails at a follower, and at a new leader whose high watermark still lags."""
         return await self._offset(END, self._isolation)
 
+    async def first_since(self, timestamp: int) -> int:
+        """Returns the offset of the first record whose timestamp is at least `timestamp`, or -1."""
+        return await self._offset(timestamp, self._isolation)
+
     async def offsets(self) -> Offsets:
         """A client cannot see the log's end, so `log_end` is the high watermark."""
         start, end = await self.start(), await self.end()

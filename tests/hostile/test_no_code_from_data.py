@@ -23,6 +23,8 @@ ALLOWED |= {"image/scripts/readiness.py": {"urllib", "http"}}
 ALLOWED |= {"image/zookeeper/health.py": {"http"}}
 # A spool reads back only what this process has written to an anonymous file. A record's data stays bytes.
 ALLOWED |= {"workbench/serde/dumps/ordering.py": {"marshal"}, "workbench/serde/temporary/spool.py": {"marshal"}}
+# A broker and its query's child process exchange their own objects through private pipes. A record's data stays bytes.
+ALLOWED |= {f"workbench/admin/sql/{name}.py": {"pickle"} for name in ("child", "process")}
 # These names only parse and format text.
 HARMLESS = ("urllib.parse.", "urllib.request.url2pathname", "http.HTTPStatus", "http.client.responses")
 

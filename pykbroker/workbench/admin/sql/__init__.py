@@ -5,4 +5,5 @@ query       the functions that it and the page call
 topics      responds to the child's requests for records, types and schemas
 process     starts the child, applies the limits, and cleans up
 child       the child's program
+tagged      carries Python's types to and from the Python kit
 """

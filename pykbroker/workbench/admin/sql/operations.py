@@ -1,6 +1,5 @@
 """The operation sql, and its form for the Python kit. Both return all rows, or fail."""
 
-import pickle
 from decimal import Decimal
 from typing import Any, NamedTuple
 
@@ -9,6 +8,7 @@ from pykbroker.text.json_text import Number
 from pykbroker.workbench.admin.cluster import Cluster
 from pykbroker.workbench.admin.notices.call_warnings import CallWarnings
 from pykbroker.workbench.admin.operation import operation
+from pykbroker.workbench.admin.sql import tagged
 from pykbroker.workbench.admin.sql.process import WITHOUT_LIMITS
 from pykbroker.workbench.admin.sql.query import MAX_ROWS, query_rows
 from pykbroker.workbench.serde.json_bytes import bytes_from_json
@@ -40,11 +40,11 @@ async def sql(
 
 
 @operation(public=False)
-async def sql_pickled(cluster: Cluster, query: str, parameters: bytes, skip_undecodable: bool) -> bytes:
-    """Works like `sql`, with pickles of the parameters and of the rows, so that they keep Python's types."""
-    given = pickle.loads(parameters)
+async def sql_tagged(cluster: Cluster, query: str, parameters: str, skip_undecodable: bool) -> str:
+    """Works like `sql`, with the parameters and the rows in the form of tagged.py."""
+    given = tagged.loads(parameters)
     result = await _all_rows(cluster, query, given, skip_undecodable, is_native=True)
-    return pickle.dumps(result.rows)
+    return tagged.dumps(result.rows)
 
 
 async def _all_rows(cluster: Cluster, query: str, parameters: Any, skip_undecodable: bool, **options: Any) -> SqlResult:

@@ -13,7 +13,6 @@ from pykbroker.text.duration import milliseconds
 from pykbroker.workbench.admin.cluster import Cluster
 from pykbroker.workbench.admin.operation import operation
 from pykbroker.workbench.admin.records.appending import send_all
-from pykbroker.workbench.admin.records.decoded import KnownSchemas, OwnSchemas, registered_schemas
 from pykbroker.workbench.admin.records.destination import OwnTopic, in_waiting_thread, log_warning
 from pykbroker.workbench.admin.records.loading import limits_of
 from pykbroker.workbench.admin.records.sending import Batch, Target
@@ -21,7 +20,6 @@ from pykbroker.workbench.admin.records.types import rules_of, topic_types
 from pykbroker.workbench.admin.sql.topics import Topics
 from pykbroker.workbench.admin.topics import describe_topics, no_such_topic
 from pykbroker.workbench.loading.content import Rows
-from pykbroker.workbench.serde.decoding import Decoded, decode
 from pykbroker.workbench.serde.encoders import Choice, encoders_for_rows
 from pykbroker.workbench.serde.framing import SchemaKey
 from pykbroker.workbench.serde.options import KIT, ReadOptions
@@ -63,6 +61,7 @@ async def generate(
     declared, (_, now) = rules_of(cluster, topic), await limits_of(cluster, topic)
 
     def content() -> Rows:
+        from pykbroker.workbench.admin.records.decoded import OwnSchemas
         from pykbroker.workbench.generating.generator import Generator, Recipe, first_number
 
         first = first_number(offsets)
@@ -76,7 +75,9 @@ async def generate(
 
 
 def _keys_of(cluster: Cluster, topic: str) -> list[Any]:
+    from pykbroker.workbench.admin.records.decoded import KnownSchemas, registered_schemas
     from pykbroker.workbench.generating.topic_keys import live_keys
+    from pykbroker.workbench.serde.decoding import Decoded, decode
 
     run, topics = trio.from_thread.run, Topics(cluster)
     if topic not in run(topics.names):

@@ -138,7 +138,7 @@ def run_all(node: Node) -> None:
         _run_scripts(node)
         lines += _run_table(node, SQL + "tea")
     else:  # only the image has the extras
-        lines += _run_table(node, SQL + "install duckdb", 1)
+        lines += _run_table(node, SQL + "pip install", 1)
         _run_table(node, SCRIPTS.replace("\nkafka-", "\npykbroker kafka-"))
     try:
         lines += _run_table(node, PROJECT_COMMANDS)

@@ -141,7 +141,12 @@ def objects(members: Mapping[str, Draw]) -> Draw:
     names, draws = list(members), list(members.values())
     if not members:
         return constant({})
-    return lambda numbers: [dict(zip(names, row)) for row in zip(*[draw(numbers) for draw in draws])]  # noqa: B905
+
+    def draw(numbers: Sequence[int]) -> list[Any]:
+        rows = zip(*[each(numbers) for each in draws], strict=True)
+        return [dict(zip(names, row)) for row in rows]  # noqa: B905 (the keyword would slow down each row)
+
+    return draw
 
 
 def for_items(ruled: Ruled) -> Ruled:

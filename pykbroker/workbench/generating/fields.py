@@ -8,7 +8,7 @@ from pykbroker.text.near_names import closest
 from pykbroker.workbench.generating.draws import moment_text
 from pykbroker.workbench.generating.rule_values import Form
 from pykbroker.workbench.schemas.base import JSON
-from pykbroker.workbench.schemas.columns import ABSENT, Column, Columns
+from pykbroker.workbench.schemas.columns import ABSENT, Column, Columns, Kind
 from pykbroker.workbench.serde.cells.column import TIMES, ColumnReader
 from pykbroker.workbench.serde.cells.conventions import Evidence
 from pykbroker.workbench.serde.options import FrontEnd, ReadOptions
@@ -71,14 +71,17 @@ def form_of(name: str, column: Column, encoder: Encoder, front_end: FrontEnd) ->
             raise ValueError('it cannot be null. For the text, write "null"')
 
     if not column.types:
-        parsed = lambda text: json_text.loads(text.encode())  # noqa: E731
-        return Form(str, parsed, parsed, parsed, null, parsed, moment_text)
+        return Form(str, _parsed, _parsed, _parsed, null, _parsed, moment_text)
     # The simplest types need no reader, which would take longer than all other steps.
     kinds = {each.kind for each in column.types} - {"null"}
     text = str if "text" in kinds and not column.has(*TIMES) else cell
     integer = int if kinds in ({"integer"}, {"number"}) else cell
     real = float if kinds == {"number"} and encoder.schema.TYPE != JSON else cell
     return Form(text, integer, real, cell, null, cell, partial(_time, column, cell))
+
+
+def _parsed(text: str) -> Any:
+    return json_text.loads(text.encode())
 
 
 def _time(column: Column, cell: Any, milliseconds: int) -> Any:
@@ -88,5 +91,5 @@ def _time(column: Column, cell: Any, milliseconds: int) -> Any:
     text = moment_text(milliseconds)
     local = text.removesuffix("+00:00")
     day, _, clock = local.partition("T")
-    forms = {"timestamp": text, "local-timestamp": local, "date": day, "time": clock, "text": text}
-    return cell(next((own for kind, own in forms.items() if column.has(kind)), str(milliseconds)))  # type: ignore[arg-type]
+    forms: dict[Kind, str] = {"timestamp": text, "local-timestamp": local, "date": day, "time": clock, "text": text}
+    return cell(next((own for kind, own in forms.items() if column.has(kind)), str(milliseconds)))

@@ -215,9 +215,9 @@ def _template(names: Iterable[str]) -> str:
     return "{" + ",".join(encode_basestring(name).replace("%", "%%") + ":%s" for name in names) + "}"
 
 
-def _json_draw(node: Any) -> Draw:
-    if callable(node):
-        return node  # type: ignore[no-any-return]
+def _json_draw(node: Draw | dict[str, Any]) -> Draw:
+    if not isinstance(node, dict):
+        return node
     fill, draws = _template(node).__mod__, list(map(_json_draw, node.values()))
     return lambda numbers: list(map(fill, zip(*(draw(numbers) for draw in draws), strict=True)))
 

@@ -124,9 +124,8 @@ class RuleValues:
 
     def _placeholder(self, name: str, form: Form) -> Values:
         if name == "n":
-            draw: Draw = lambda numbers: list(map(form.integer, map(str, numbers)))  # noqa: E731
-            return Values(draw, draw(self._numbers))
-        if name == "now":
+            draw = converted(converted(list, str), form.integer)  # the records' own numbers
+        elif name == "now":
             draw = self._draws.moments(form.time)
         elif name == "uuid":
             draw = converted(self._draws.uuids(), form.text)

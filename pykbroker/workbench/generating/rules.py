@@ -153,14 +153,15 @@ def _range(text: str) -> Range | Dates | None:
     result: Range | Dates
     if match := _DATES.fullmatch(text):
         result = Dates(*map(date.fromisoformat, match.groups()))
+        is_reversed = result.low > result.high
     elif (match := _RANGE.fullmatch(text)) and len(text) < 2 * _MAX_DIGITS:
         ends = [end.partition(".") for end in match.groups()]
         decimals = max(len(fraction) for _, _, fraction in ends)
         low, high = (int(whole + fraction.ljust(decimals, "0")) for whole, _, fraction in ends)
-        result = Range(low, high, decimals)
+        result, is_reversed = Range(low, high, decimals), low > high
     else:
         return None
-    if result[0] > result[1]:  # type: ignore[operator]
+    if is_reversed:
         raise ValueError(f"the range ends before it starts. Write {match[2]}..{match[1]}")
     return result
 

@@ -1,6 +1,6 @@
 """SQL over topics. This package answers for the tables, and DuckDB answers for the query.
 
-model         what a front end gives and gets, and the sentences of the summary
+model         the source of a query's records, its result and its errors
 engine        run_query() and columns_of(), which all front ends call. It is the only way to DuckDB
 statement     the tables and the names in a query
 table         a topic's columns, as DuckDB's views over a temporary file

@@ -44,7 +44,7 @@ class _Block(NamedTuple):
 
 
 class Needs(NamedTuple):
-    """What a query needs of a topic. `column` says it for one of the record's columns."""
+    """The parts of a topic that a query uses. `column` returns whether it uses a column such as `_key`."""
 
     column: Callable[[str], bool]
     values: bool

@@ -1,4 +1,4 @@
-"""What a front end gives to a query, and what it gets. This module does not import DuckDB."""
+"""The source of a query's records, its result and its errors. This module does not import DuckDB."""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol

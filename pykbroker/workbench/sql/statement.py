@@ -17,7 +17,7 @@ KEYWORDS: Final = frozenset(  # those that cannot be a name without quotes
     intersect into is isnull join lambda lateral leading left like limit map natural not notnull null offset on only
     or order outer overlaps pivot pivot_longer pivot_wider placing positional primary qualify references returning
     right select semi show similar some struct summarize symmetric table tablesample then to trailing true try_cast
-    tuple union unique unpack unpivot using variadic verbose when where window with""".split()  # noqa: SIM905
+    tuple union unique unpack unpivot using variadic verbose when where window with""".split()  # noqa: SIM905 (a list is longer)
 )
 _QUOTED: Final = re.compile(r""""[^"]*"|'[^']*'""")
 

@@ -85,7 +85,8 @@ def _summary(read: TableSummary) -> str:
 
 def _print_json(result: Result) -> int:
     count = 0
-    for count, row in enumerate(result.rows, 1):  # noqa: B007
+    for row in result.rows:
+        count += 1
         sys.stdout.write(escape_json(json_row(result.columns, row)) + "\n")
     return count
 

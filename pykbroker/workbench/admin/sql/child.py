@@ -141,6 +141,6 @@ def main() -> None:
         parent.send(RESULT, _run(parent, folder))
     except QueryError as error:
         parent.send(FAILURE, type(error)(str(error)))
-    except Exception:
+    except Exception:  # the parent raises it, because the standard error of this process may reach no one
         parent.send(FAILURE, RuntimeError(f"The query's process has failed:\n{traceback.format_exc()}"))
     parent.listener.join()

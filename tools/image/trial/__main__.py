@@ -27,7 +27,6 @@ def main() -> int:
     parser.add_argument("files", nargs="*", type=Path, metavar="FILE", help=files)
     parser.add_argument("--prepare", action="store_true", help="only download the engine and build the image")
     parser.add_argument("--shell", action="store_true", help="open a shell on the engine, with the image `pykbroker`")
-    parser.add_argument("--no-build", action="store_true", help="has no effect: only a changed image is built")
     parser.add_argument("--timeout", type=float, default=100, metavar="SECONDS", help="for each file (default: 100)")
     arguments = parser.parse_args()
     paths = arguments.files or sorted(PATTERNS.glob("*.yaml"))

@@ -58,8 +58,7 @@ def rules_of(kafka: Kafka, options: Namespace, topic: str) -> "WriteRules":
     from pykbroker.workbench.serde.data_types import DeclaredShape, WriteRules
 
     declared = _declared(kafka, options, [topic], RULES).get(topic, {})
-    # A broker of another release publishes other fields.
-    rules = WriteRules(**{name: declared[name] for name in WriteRules._fields if name in declared})
+    rules = WriteRules(**declared)
     return rules._replace(shape=DeclaredShape(**declared["shape"])) if rules.shape else rules
 
 

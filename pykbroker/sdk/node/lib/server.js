@@ -94,4 +94,4 @@ async function request(server, method, path, args = {}) {
   return result;
 }
 
-module.exports = { INSTALL, findServer, request };
+module.exports = { findServer, request };

@@ -109,22 +109,22 @@ async def requests_here(local: LocalBroker, wanted: Wanted, limit: int, decoded:
     if is_search := bool(wanted.topic or wanted.errors_only) and not decoded:
         unsearched = await (recorder.check if wanted.errors_only else recorder.read)(lanes, recorder.for_searches)
     entries = heapq.merge(*(wanted.candidates(lane, is_search) for lane in lanes), key=_ID, reverse=True)
-    rows, older = await _rows(local, entries, wanted, limit, decoded)
-    unsearched += sum(row.answer == _UNREAD.answer for row in rows)
+    rows, older, unread = await _rows(local, entries, wanted, limit, decoded)
+    unsearched += unread
     losses = sum(lane.forgotten for lane in lanes), any(lane.has_gaps for lane in lanes)
     return WireRequests(rows, older, list({api for api, _ in named}), unsearched, *losses, recorder.is_recording)
 
 
 async def _rows(
     local: LocalBroker, entries: Iterator[Entry], wanted: Wanted, limit: int, decoded: bool
-) -> tuple[list[WireRequest], int | None]:
-    """Returns up to `limit` matching requests, and the `before` value of the next page, if there is one."""
-    recorder, turn, size = local.part(Recorder), Turn(monotonic), 0
+) -> tuple[list[WireRequest], int | None, int]:
+    """Returns up to `limit` matching requests, the next page's `before` or None, and how many are not decoded yet."""
+    recorder, turn, size, unread = local.part(Recorder), Turn(monotonic), 0, 0
     budget = None if decoded else recorder.for_rows
     rows: list[WireRequest] = []
     for entry in entries:
         if len(rows) == limit or size > _MAX_BYTES:
-            return rows, rows[-1].id
+            return rows, rows[-1].id, unread
         may_decode = entry.summary or budget is None or budget.has_more()
         summary = await recorder.summary(entry, budget) if may_decode else _UNREAD
         if summary is _UNREAD or wanted.fits(summary):
@@ -133,9 +133,10 @@ async def _rows(
             else:
                 recorder.hold(entry)
             rows.append(await _row(local, entry, summary, decoded))
+            unread += summary is _UNREAD
         if turn.is_over:
             await turn.pass_on()
-    return rows, None
+    return rows, None, unread
 
 
 async def _row(local: LocalBroker, entry: Entry, summary: Summary, decoded: bool) -> WireRequest:

@@ -5,27 +5,31 @@ import struct
 from pykbroker.events.connections import Caller, SentHttp, SentPlaintext, SentTls
 from pykbroker.protocol.apis import API_TABLE
 
-_TEXTS = {b"GET ": "HTTP", b"POST": "HTTP", b"PUT ": "HTTP", b"HEAD": "HTTP", b"DELE": "HTTP", b"OPTI": "HTTP"}
-_TEXTS |= {b"PRI ": "HTTP/2", b"CONN": "HTTP (a proxy's CONNECT)", b"SSH-": "SSH", b"AMQP": "AMQP", b"EHLO": "SMTP"}
+_HTTP = dict.fromkeys((b"GET ", b"POST", b"PUT ", b"HEAD", b"DELE", b"OPTI"), "HTTP")
+_HTTP |= {b"PRI ": "HTTP/2", b"CONN": "HTTP (a proxy's CONNECT)"}
+_TEXTS = _HTTP | {b"SSH-": "SSH", b"AMQP": "AMQP", b"EHLO": "SMTP"}
 _TLS_HANDSHAKE = 0x16
 _TLS_ALERT = 0x15
 _REQUEST = struct.Struct(">ihhih")  # size, API key, version, correlation id, length of the client id
 
 
+def _is_tls(start: bytes) -> bool:
+    return len(start) >= 3 and start[0] in (_TLS_HANDSHAKE, _TLS_ALERT) and start[1] == 3 and start[2] <= 4
+
+
 def guess_protocol(start: bytes) -> str | None:
     """Returns the name of the protocol that starts with these bytes, or None if it is unknown."""
-    if len(start) >= 3 and start[0] in (_TLS_HANDSHAKE, _TLS_ALERT) and start[1] == 3 and start[2] <= 4:
+    if _is_tls(start):
         return "TLS (this listener does not: set its security.protocol to PLAINTEXT or SASL_PLAINTEXT)"
     return _TEXTS.get(start[:4])
 
 
 def guess_mistake(caller: Caller, start: bytes) -> SentHttp | SentTls | SentPlaintext | None:
     """Returns the diagnostic event for a client whose first bytes show the wrong protocol, or None."""
-    protocol = guess_protocol(start) or ""
-    if protocol.startswith("HTTP"):
+    if start[:4] in _HTTP:
         return SentHttp(caller)
     if not caller.security_protocol.endswith("SSL"):
-        return SentTls(caller) if protocol.startswith("TLS") else None
+        return SentTls(caller) if _is_tls(start) else None
     # A TLS record never begins with a zero byte, whereas every Kafka request below 16 MiB does.
     if len(start) < _REQUEST.size or start[0]:
         return None

@@ -51,18 +51,18 @@ def _offset_of(row: Row, default: int) -> int:
 def _offset_index(data: bytes, base_offset: int) -> Iterator[Row]:
     content = read_offset_index(data, base_offset)
     for entry in content.entries:
-        yield {"row": "entry", "offset": entry.first, "position": entry.second}
+        yield {"row": "entry", "offset": entry.offset, "position": entry.batch_position}
     yield from _rest(data, content)
 
 
 def _time_index(data: bytes, base_offset: int) -> Iterator[Row]:
     content = read_time_index(data, base_offset)
     for entry in content.entries:
-        yield {"row": "entry", "timestamp": entry.first, "offset": entry.second}
+        yield {"row": "entry", "timestamp": entry.timestamp, "offset": entry.offset}
     yield from _rest(data, content)
 
 
-def _rest(data: bytes, content: IndexContent) -> Iterator[Row]:
+def _rest[Entry](data: bytes, content: IndexContent[Entry]) -> Iterator[Row]:
     if content.preallocated:
         yield {"row": "preallocated", "position": len(data) - content.preallocated, "size": content.preallocated}
     yield from _flaws(content.flaws)

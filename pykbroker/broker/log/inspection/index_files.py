@@ -1,6 +1,6 @@
 """Parses .index, .timeindex and .txnindex files, and finds the flaws that can be detected without the segment."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from struct import Struct
 from typing import NamedTuple
 
@@ -14,60 +14,64 @@ TIME_LAYOUT = TimeIndex.layout
 TRANSACTION_LAYOUT = Struct(">hqqqq")
 
 
-class Entry(NamedTuple):
-    """An index entry: (offset, segment position) in .index, (timestamp, offset) in .timeindex. Offsets are absolute."""
-
-    position: int
-    first: int
-    second: int
+class OffsetEntry(NamedTuple):
+    position: int  # in the .index file
+    offset: int  # absolute
+    batch_position: int  # in the segment
 
 
-class IndexContent(NamedTuple):
+class TimeEntry(NamedTuple):
+    position: int  # in the .timeindex file
+    timestamp: int
+    offset: int  # absolute
+
+
+class IndexContent[Entry](NamedTuple):
     entries: list[Entry]
     # The number of zero bytes after the entries. Kafka preallocates an active segment's index to its maximum size.
     preallocated: int
     flaws: list[Flaw]
 
 
-def read_offset_index(data: bytes, base_offset: int) -> IndexContent:
-    content = _read(data, OFFSET_LAYOUT)
-    entries = [entry._replace(first=base_offset + entry.first) for entry in content.entries]
-    last: Entry | None = None
+def read_offset_index(data: bytes, base_offset: int) -> IndexContent[OffsetEntry]:
+    content = _read(data, OFFSET_LAYOUT, OffsetEntry)
+    entries = [entry._replace(offset=base_offset + entry.offset) for entry in content.entries]
+    last: OffsetEntry | None = None
     for entry in entries:
-        if entry.first < base_offset or entry.second < 0:
-            content.flaws.append(Flaw(entry.position, f"offset {entry.first} at position {entry.second}"))
-        elif last is not None and (entry.first <= last.first or entry.second <= last.second):
+        if entry.offset < base_offset or entry.batch_position < 0:
+            content.flaws.append(Flaw(entry.position, f"offset {entry.offset} at position {entry.batch_position}"))
+        elif last is not None and (entry.offset <= last.offset or entry.batch_position <= last.batch_position):
             content.flaws.append(
                 Flaw(
                     entry.position,
-                    f"offset {entry.first} at position {entry.second} does not ascend from offset {last.first} at "
-                    f"position {last.second}",
+                    f"offset {entry.offset} at position {entry.batch_position} does not ascend from "
+                    f"offset {last.offset} at position {last.batch_position}",
                 )
             )
         last = entry
     return content._replace(entries=entries)
 
 
-def read_time_index(data: bytes, base_offset: int) -> IndexContent:
-    content = _read(data, TIME_LAYOUT)
-    entries = [entry._replace(second=base_offset + entry.second) for entry in content.entries]
-    last: Entry | None = None
+def read_time_index(data: bytes, base_offset: int) -> IndexContent[TimeEntry]:
+    content = _read(data, TIME_LAYOUT, TimeEntry)
+    entries = [entry._replace(offset=base_offset + entry.offset) for entry in content.entries]
+    last: TimeEntry | None = None
     for entry in entries:
-        if entry.second < base_offset:
-            content.flaws.append(Flaw(entry.position, f"offset {entry.second} is before base offset {base_offset}"))
-        elif last is not None and (entry.first <= last.first or entry.second < last.second):
+        if entry.offset < base_offset:
+            content.flaws.append(Flaw(entry.position, f"offset {entry.offset} is before base offset {base_offset}"))
+        elif last is not None and (entry.timestamp <= last.timestamp or entry.offset < last.offset):
             content.flaws.append(
                 Flaw(
                     entry.position,
-                    f"timestamp {entry.first} at offset {entry.second} does not ascend from timestamp {last.first} at "
-                    f"offset {last.second}",
+                    f"timestamp {entry.timestamp} at offset {entry.offset} does not ascend from "
+                    f"timestamp {last.timestamp} at offset {last.offset}",
                 )
             )
         last = entry
     return content._replace(entries=entries)
 
 
-def _read(data: bytes, layout: Struct) -> IndexContent:
+def _read[Entry](data: bytes, layout: Struct, make_entry: Callable[[int, int, int], Entry]) -> IndexContent[Entry]:
     width = layout.size
     flaws = []
     if len(data) % width:
@@ -77,7 +81,7 @@ def _read(data: bytes, layout: Struct) -> IndexContent:
     # A single entry of only zeros may be valid rather than preallocated: it means timestamp 0 at the base offset.
     count = whole if whole - used == 1 and used == 0 else min(used, whole)
     rows = layout.iter_unpack(memoryview(data)[: count * width])
-    entries = [Entry(index * width, first, second) for index, (first, second) in enumerate(rows)]
+    entries = [make_entry(index * width, *row) for index, row in enumerate(rows)]
     return IndexContent(entries, (whole - count) * width, flaws)
 
 

@@ -30,7 +30,7 @@ def may_lack_entries(path: Path) -> bool:
     # A broker writes its indexes with each producer snapshot, and so when it stops.
     written_to = max((int(each.stem) for each in path.parent.glob("*.snapshot") if each.stem.isdecimal()), default=0)
     with ByteFile(str(segment)) as file:
-        later = islice(walk(file, base_offset, start=entries[-1].second), 1, None)
+        later = islice(walk(file, base_offset, start=entries[-1].batch_position), 1, None)
         return any(isinstance(batch, FoundBatch) and batch.base_offset >= written_to for batch in later)
 
 

@@ -1,6 +1,7 @@
 """Checks one segment: reads each batch once, and compares indexes, epochs and producer state with it."""
 
 import os
+from collections.abc import Callable
 from typing import NamedTuple, Protocol
 
 from pykbroker.broker.log.files import Files
@@ -8,15 +9,13 @@ from pykbroker.broker.log.inspection.batches import CHUNK, BadBytes, ByteFile, F
 from pykbroker.broker.log.inspection.decoding import error_message
 from pykbroker.broker.log.inspection.epoch_check import EpochCheck
 from pykbroker.broker.log.inspection.index_check import OffsetIndexCheck, TimeIndexCheck
-from pykbroker.broker.log.inspection.index_files import IndexContent, read_offset_index, read_time_index
+from pykbroker.broker.log.inspection.index_files import IndexContent, TimeEntry, read_offset_index, read_time_index
 from pykbroker.broker.log.inspection.producer_check import ProducerCheck
 from pykbroker.broker.log.inspection.report import Flaw, Report, Severity
 from pykbroker.broker.log.segment import segment_path
 from pykbroker.errors import KafkaError
 from pykbroker.record.batch import BatchHeader
 from pykbroker.system.paths import native
-
-_EMPTY = IndexContent([], 0, [])
 
 
 class BatchReader(Protocol):
@@ -81,8 +80,8 @@ class SegmentCheck:
 
     def run(self, place: SegmentToCheck) -> None:
         """Raises OSError."""
-        offsets = OffsetIndexCheck(self._index(place, ".index"))
-        time_index = self._index(place, ".timeindex")
+        offsets = OffsetIndexCheck(self._index(place, ".index", read_offset_index))
+        time_index = self._index(place, ".timeindex", read_time_index)
         times = TimeIndexCheck(time_index)
         self._producers.begin_segment()
         path = place.path(".log")
@@ -144,10 +143,12 @@ class SegmentCheck:
             self._report.defect("gap", path, message, position=batch.position, offset=self.end_offset)
         self._producers.lose()
 
-    def _is_preallocated(self, place: SegmentToCheck, file: ByteFile, bad: BadBytes, time_index: IndexContent) -> bool:
+    def _is_preallocated(
+        self, place: SegmentToCheck, file: ByteFile, bad: BadBytes, time_index: IndexContent[TimeEntry]
+    ) -> bool:
         """Returns whether `bad` is unused space at the end of a sealed segment. See lost_records.is_preallocated."""
         is_compacted = self._may_be_compacted and place.is_flushed and not place.is_last
-        may_have_gap = is_compacted and all(entry.second < self.end_offset for entry in time_index.entries)
+        may_have_gap = is_compacted and all(entry.offset < self.end_offset for entry in time_index.entries)
         if self.end_offset != place.next_base_offset and not may_have_gap:
             return False
         return not any(file.read(at, CHUNK).strip(b"\0") for at in range(bad.position, file.size, CHUNK))
@@ -169,16 +170,17 @@ class SegmentCheck:
         self._producers.lose()
         self._is_next_offset_known = False
 
-    def _index(self, place: SegmentToCheck, suffix: str) -> IndexContent:
+    def _index[Entry](
+        self, place: SegmentToCheck, suffix: str, read: Callable[[bytes, int], IndexContent[Entry]]
+    ) -> IndexContent[Entry]:
         path = place.path(suffix)
         kind = "offset index" if suffix == ".index" else "time index"
         is_open = place.is_last and not place.is_closed
         if not os.path.exists(native(path)):
             if not is_open or place.base_offset:  # a new log creates its first indexes only when it needs them
                 self._report.add(place.severity, kind, path, "the file is missing")
-            return _EMPTY
+            return IndexContent([], 0, [])
         data = Files().read_bytes(path)
-        read = read_offset_index if suffix == ".index" else read_time_index
         content = read(data, place.base_offset)
         if content.preallocated and not is_open:
             position = len(data) - content.preallocated

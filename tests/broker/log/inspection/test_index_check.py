@@ -6,7 +6,7 @@ import pytest
 
 from pykbroker.broker.log.inspection.batches import ByteFile, FoundBatch, scan
 from pykbroker.broker.log.inspection.index_check import OffsetIndexCheck, TimeIndexCheck
-from pykbroker.broker.log.inspection.index_files import Entry, IndexContent
+from pykbroker.broker.log.inspection.index_files import IndexContent, OffsetEntry, TimeEntry
 from tests.support.topic_logs import NOW, batch
 
 SIZE = len(batch([NOW, NOW]))
@@ -26,13 +26,9 @@ def segment(tmp_path: Path) -> list[FoundBatch]:
     return found
 
 
-def content(*entries: tuple[int, int], width: int = 8) -> IndexContent:
-    return IndexContent([Entry(index * width, *entry) for index, entry in enumerate(entries)], 0, [])
-
-
 def check_offsets(segment: list[FoundBatch], *entries: tuple[int, int]) -> list[int]:
     """Checks an offset index with these entries and returns the positions of its flaws."""
-    check = OffsetIndexCheck(content(*entries))
+    check = OffsetIndexCheck(IndexContent([OffsetEntry(8 * at, *entry) for at, entry in enumerate(entries)], 0, []))
     for each in segment:
         check.take(each)
     return [flaw.position for flaw in check.finish(4 * segment[0].size)]
@@ -67,7 +63,7 @@ def test_entry_that_covers_several_batches_as_in_older_kafka_is_valid(segment: l
 
 
 def check_times(segment: list[FoundBatch], *entries: tuple[int, int], is_sealed: bool = False) -> list[int]:
-    check = TimeIndexCheck(content(*entries, width=12))
+    check = TimeIndexCheck(IndexContent([TimeEntry(12 * at, *entry) for at, entry in enumerate(entries)], 0, []))
     for each in segment:
         check.take(each)
     return [flaw.position for flaw in check.finish(is_sealed=is_sealed)]

@@ -8,7 +8,8 @@ from pykbroker.broker.log.inspection.index_files import (
     OFFSET_LAYOUT,
     TIME_LAYOUT,
     TRANSACTION_LAYOUT,
-    Entry,
+    OffsetEntry,
+    TimeEntry,
     read_offset_index,
     read_time_index,
     read_transaction_index,
@@ -28,8 +29,10 @@ def aborted(*entries: tuple[int, ...]) -> bytes:
 
 
 def test_entries_have_absolute_offsets_and_positions() -> None:
-    assert read_offset_index(offsets((3, 100), (9, 200)), 50).entries == [Entry(0, 53, 100), Entry(8, 59, 200)]
-    assert read_time_index(times((1000, 3), (2000, 3)), 50).entries == [Entry(0, 1000, 53), Entry(12, 2000, 53)]
+    offset_index = read_offset_index(offsets((3, 100), (9, 200)), 50)
+    assert offset_index.entries == [OffsetEntry(0, 53, 100), OffsetEntry(8, 59, 200)]
+    time_index = read_time_index(times((1000, 3), (2000, 3)), 50)
+    assert time_index.entries == [TimeEntry(0, 1000, 53), TimeEntry(12, 2000, 53)]
 
 
 def test_zeros_of_an_active_segment_are_no_entries() -> None:
@@ -40,7 +43,7 @@ def test_zeros_of_an_active_segment_are_no_entries() -> None:
 
 
 def test_single_all_zero_entry_means_timestamp_0_at_the_base_offset() -> None:
-    assert read_time_index(bytes(12), 7).entries == [Entry(0, 0, 7)]
+    assert read_time_index(bytes(12), 7).entries == [TimeEntry(0, 0, 7)]
 
 
 @pytest.mark.parametrize(

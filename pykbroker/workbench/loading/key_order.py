@@ -4,6 +4,8 @@ A file lists each partition in order, but says nothing about the order between p
 """
 
 from collections.abc import Iterable, Iterator
+from itertools import groupby
+from operator import itemgetter
 
 from pykbroker.workbench.serde.record import NewRecord
 from pykbroker.workbench.serde.temporary.sorting import Entry, Sorted
@@ -13,16 +15,19 @@ from pykbroker.workbench.serde.temporary.spool import Spool
 class KeyOrder:
     """The records, of which only those of the keys in `split` have changed places. Raises ValueError.
 
-    The constructor reads all records, and keeps the keys in memory. `records` is iterated repeatedly.
+    The constructor reads all records, and keeps only those keys in memory. `records` is iterated repeatedly.
     """
 
     def __init__(self, records: Iterable[NewRecord]) -> None:
         self._source = records
         self.split: set[bytes] = set()
-        places: dict[bytes, int | None] = {}
-        for _, key, _, partition, _, _ in records:
-            if key is not None and places.setdefault(key, partition) != partition:
-                self.split.add(key)
+        keyed = (record for record in records if record.key is not None)
+        keys = Sorted((hash(key), -1 if number is None else number, key) for _, key, _, number, _, _ in keyed)
+        for _, same_hash in groupby(keys, itemgetter(0)):
+            places: dict[bytes, int] = {}
+            for _, partition, key in same_hash:
+                if places.setdefault(key, partition) != partition:
+                    self.split.add(key)
 
     def __iter__(self) -> Iterator[NewRecord]:
         if not self.split:

@@ -1,10 +1,12 @@
 """A load puts each key into one partition, with its records in their order, or else it is rejected."""
 
+import tracemalloc
 from contextlib import nullcontext
 
 import pytest
 
 from pykbroker.workbench.loading import keys as key_samples
+from pykbroker.workbench.loading.key_order import KeyOrder
 from pykbroker.workbench.loading.options import LoadOptions
 from pykbroker.workbench.loading.placement import Placement
 from pykbroker.workbench.loading.target_keys import TargetKeys
@@ -13,7 +15,7 @@ from pykbroker.workbench.serde.options import COMMAND, COPY, KIT
 from pykbroker.workbench.serde.partitioners import BY_NAME, CRC32, FNV1A, MURMUR2
 from pykbroker.workbench.serde.record import NewRecord, Record
 from pykbroker.workbench.serde.saved_topic import SavedTopic
-from pykbroker.workbench.serde.temporary import spool
+from pykbroker.workbench.serde.temporary import sorting, spool
 
 KEYS = [b"key-%d" % number for number in range(60)]
 CUSTOM = [(key, number % 6) for number, key in enumerate(KEYS)]
@@ -207,6 +209,19 @@ def test_only_the_records_of_a_split_key_change_places(monkeypatch):
     assert [record._replace(partition=None) for record in written] == [
         records[index]._replace(partition=None) for index in (0, 5, 1, 3, 4, 2, 6)
     ]
+
+
+def test_split_keys_are_found_without_keeping_all_keys_in_memory(monkeypatch):
+    monkeypatch.setattr(spool, "_BLOCK_BYTES", 10_000)
+    monkeypatch.setattr(sorting, "MAX_RUN_BYTES", 500_000)
+    numbers = [*range(10_000), 7, 9]  # 7 stays in its partition
+    records = (NewRecord(b"v", b"%1000d" % number, [], place % 3) for place, number in enumerate(numbers))
+    tracemalloc.start()
+    try:
+        assert KeyOrder(records).split == {b"%1000d" % 9}
+        assert tracemalloc.get_traced_memory()[1] < 8_000_000  # the keys have 10 MB
+    finally:
+        tracemalloc.stop()
 
 
 @pytest.mark.parametrize(

@@ -19,7 +19,7 @@ class Advancement(Protocol):
     @property
     def advanced_seconds(self) -> float: ...
 
-    def dated(self, topic_id: "Uuid", partition: int, offset: int, timestamp: int) -> int:
+    def dated(self, topic_id: Uuid, partition: int, offset: int, timestamp: int) -> int:
         """Returns the timestamp that a record would have if its producer's clock had been advanced too."""
 
 

@@ -13,7 +13,7 @@ TIMEOUT_SECONDS = 300
 
 
 class StreamsRestarter:
-    def __init__(self, process: "subprocess.Popen[str]") -> None:
+    def __init__(self, process: subprocess.Popen[str]) -> None:
         self._process = process
 
     def read_one(self, topic: str, *settings: str, has_store: bool = True) -> None:

@@ -75,7 +75,7 @@ class Members:
         for thread in self._threads:
             thread.start()
 
-    def _read(self, process: "subprocess.Popen[str]") -> None:
+    def _read(self, process: subprocess.Popen[str]) -> None:
         assert process.stdout is not None
         with process.stdout:
             for line in process.stdout:

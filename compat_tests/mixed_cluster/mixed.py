@@ -86,7 +86,7 @@ class MixedCluster:
     def _host(self, name: str) -> str:
         return HOST if self.network is None else self.network.address(name)
 
-    def _node(self, name: str, kind: str, settings: Mapping[str, str]) -> "OurNode | KafkaNode":
+    def _node(self, name: str, kind: str, settings: Mapping[str, str]) -> OurNode | KafkaNode:
         path = properties_file(self.folder, {**settings, **self._settings})
         there = nullcontext if self.network is None else partial(self.network.inside, name)
         first = settings["process.roles"] == "controller"

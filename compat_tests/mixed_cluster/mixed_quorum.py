@@ -47,7 +47,7 @@ def kafka_errors(log: str) -> list[str]:
 class Load(ReplicatedLoad):
     """One producer and two consumers, on a topic that has a replica on each of `brokers`."""
 
-    def __init__(self, quorum: "MixedQuorum") -> None:
+    def __init__(self, quorum: MixedQuorum) -> None:
         super().__init__(quorum.bootstrap, producers=1, members=1)
         configs = {"min.insync.replicas": str(min(2, len(quorum.brokers)))}
         topic = NewTopic(self.topic, PARTITIONS, len(quorum.brokers), config=configs)

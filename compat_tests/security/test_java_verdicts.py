@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.full, pytest.mark.java, pytest.mark.own_broker]
 
 
 class Kafka:
-    def __init__(self, process: "subprocess.Popen[str]") -> None:
+    def __init__(self, process: subprocess.Popen[str]) -> None:
         self._process = process
 
     def send(self, *fields: str) -> None:

@@ -18,7 +18,7 @@ def pem_store(role: str, path: Path, text: str) -> dict[str, str]:
     return {f"ssl.{role}.type": "PEM", f"ssl.{role}.location": path.as_posix()}
 
 
-def list_topics(folder: Path, port: int, identity: str, trusted: str) -> "subprocess.CompletedProcess[str]":
+def list_topics(folder: Path, port: int, identity: str, trusted: str) -> subprocess.CompletedProcess[str]:
     settings = pem_store("keystore", folder / "client.pem", identity) | pem_store(
         "truststore", folder / "ca.pem", trusted
     )

@@ -56,7 +56,7 @@ class Share:
         self.asker = asker
         self.group = group or f"share-{uuid.uuid4().hex[:8]}"
 
-    def found(self) -> "Share":
+    def found(self) -> Share:
         """Waits until the group's coordinator is ready."""
         request = FindCoordinatorRequest(key_type=0, coordinator_keys=[self.group])
         eventually(lambda: self.asker.ask(request, 4).coordinators[0], lambda row: row.error_code == 0)

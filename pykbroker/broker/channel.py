@@ -17,7 +17,7 @@ class NodeChannel(Protocol):
     the next request cannot receive a stale response.
     """
 
-    async def send(self, api_key: int, version: int, request: "Message", *, timeout: float) -> "Message":
+    async def send(self, api_key: int, version: int, request: Message, *, timeout: float) -> Message:
         """Sends a request and returns the decoded response. Raises NodeUnreachable, MalformedFrame."""
 
     async def send_frame(self, api_key: int, version: int, body: bytes, *, timeout: float) -> memoryview:

@@ -9,16 +9,15 @@ from heapq import heapify, heappop, heappush
 from itertools import islice
 from math import inf
 from types import CoroutineType
-from typing import Any, Final, TypeAlias, TypeVar, cast
+from typing import Any, Final, cast
 
 import outcome
 import trio
 
 from pykbroker.system.threads import SHORT_TURNS
 
-T = TypeVar("T")
 # The return type of hot-path functions: the result if it is ready (avoiding a task switch), or else a coroutine.
-NowOrLater: TypeAlias = T | Coroutine[Any, Any, T]
+type NowOrLater[T] = T | Coroutine[Any, Any, T]
 
 # Entries that a handler builds before it yields to the event loop. This takes a few milliseconds.
 SLICE: Final = 200
@@ -33,7 +32,7 @@ _MAX_LIMITED_THREADS: Final = 4
 # An empty fetch is released at most this many seconds after its deadline, however many others are ahead of it.
 MAX_LATE_SECONDS: Final = 0.25
 _MIN_ENTRIES_TO_PURGE: Final = 100
-_POLL_TIMER: trio.lowlevel.RunVar["_PollTimer"] = trio.lowlevel.RunVar("timer of long polls")
+_POLL_TIMER: trio.lowlevel.RunVar[_PollTimer] = trio.lowlevel.RunVar("timer of long polls")
 
 
 class Pending[T]:
@@ -88,7 +87,7 @@ class Pending[T]:
             raise RuntimeError("the pending operation has not completed yet")
         return cast(T, self._value)
 
-    def add_callback(self, callback: Callable[["Pending[T]"], None]) -> None:
+    def add_callback(self, callback: Callable[[Pending[T]], None]) -> None:
         """Calls callback(self) on completion, or now if already done. It runs inside complete() and must not raise."""
         if self.done:
             callback(self)

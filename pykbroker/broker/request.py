@@ -59,7 +59,7 @@ class EarlyResponder(Protocol):
     def on_wake(self, listener: Callable[[], None]) -> None:
         """Calls `listener` when the event occurs that the request waits for."""
 
-    def try_respond(self) -> "RawResponse | None":
+    def try_respond(self) -> RawResponse | None:
         """Returns the response if it is ready. The handler's coroutine then returns None."""
 
 
@@ -114,10 +114,10 @@ class RequestContext:
         local_host: str = "127.0.0.1",
         local_port: int = 0,
         received_at: float = 0.0,
-        usage: "Usage | None" = None,
+        usage: Usage | None = None,
         introduction: tuple[int, bytes] | None = None,
-        empty_fetches: "EmptyFetches | None" = None,
-        history: "ConnectionHistory | None" = None,
+        empty_fetches: EmptyFetches | None = None,
+        history: ConnectionHistory | None = None,
     ) -> None:
         """`received_at` is in clock.monotonic seconds. `client_host` lacks the leading slash that Kafka prints.
 

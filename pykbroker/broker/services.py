@@ -43,16 +43,16 @@ class ControllerLink(Protocol):
     def kraft_version(self) -> int:
         """The last known kraft.version of the controller quorum: 0 for static voters, 1 for dynamic voters."""
 
-    def quorum_view(self) -> "QuorumView | None":
+    def quorum_view(self) -> QuorumView | None:
         """Returns the health of the controller quorum, or None if this process runs its only voter."""
 
-    async def forward(self, ctx: "RequestContext", request: "Message") -> "Message":
+    async def forward(self, ctx: RequestContext, request: Message) -> Message:
         """Forwards a client's request to the controller and returns the response. Raises KafkaError."""
 
     async def allocate_producer_ids(self) -> tuple[int, int]:
         """Allocates a block of producer ids and returns (first id, count). Raises KafkaError."""
 
-    async def call(self, api_key: int, request: "Message") -> "Message":
+    async def call(self, api_key: int, request: Message) -> Message:
         """Sends one of the broker's own requests: BrokerHeartbeat, AlterPartition or AssignReplicasToDirs.
 
         Raises KafkaError with the response's top-level error, or with REQUEST_TIMED_OUT if no controller responds.
@@ -62,7 +62,7 @@ class ControllerLink(Protocol):
 class TopicCreation(Protocol):
     """Auto-creates the topics that clients request, and internal topics on first use (AutoTopicCreationManager)."""
 
-    async def create(self, ctx: "RequestContext", names: Iterable[str]) -> Collection[str]:
+    async def create(self, ctx: RequestContext, names: Iterable[str]) -> Collection[str]:
         """Creates the topics and waits until each is in Services.image or has failed. Skips invalid names.
 
         Returns the names that collide with the name of another topic.
@@ -75,7 +75,7 @@ class TopicCreation(Protocol):
 class StreamsTopics(Protocol):
     """Creates the internal topics of streams groups in the background (AutoTopicCreationManager)."""
 
-    def create(self, ctx: "RequestContext", topics: "Mapping[str, ConfiguredInternalTopic]", remember_ms: int) -> None:
+    def create(self, ctx: RequestContext, topics: Mapping[str, ConfiguredInternalTopic], remember_ms: int) -> None:
         """Starts creating the topics. Skips those being created, and those that failed in the last `remember_ms`."""
 
     def errors(self, names: Iterable[str]) -> dict[str, str]:
@@ -97,9 +97,9 @@ class Services(Protocol):
     """The interface through which request handlers use the broker."""
 
     @property
-    def config(self) -> "BrokerConfig": ...
+    def config(self) -> BrokerConfig: ...
     @property
-    def dynamic_config(self) -> "DynamicBrokerConfig":
+    def dynamic_config(self) -> DynamicBrokerConfig:
         """The source of `config` and of the topic and group configs."""
 
     @property
@@ -118,35 +118,35 @@ class Services(Protocol):
         """Returns the time at which the data was restored from a snapshot, or None if it never was."""
 
     @property
-    def image(self) -> "MetadataImage":
+    def image(self) -> MetadataImage:
         """The current metadata image. It is immutable, so read it once per request for a consistent view."""
 
     @property
-    def authorizer(self) -> "StandardAuthorizer | None":
+    def authorizer(self) -> StandardAuthorizer | None:
         """The authorizer, or None if everything is allowed. Handlers use it through handlers/authorization.py."""
 
     @property
-    def replicas(self) -> "ReplicaManager": ...
+    def replicas(self) -> ReplicaManager: ...
     @property
-    def groups(self) -> "GroupCoordinatorService": ...
+    def groups(self) -> GroupCoordinatorService: ...
     @property
-    def transactions(self) -> "TransactionCoordinatorService": ...
+    def transactions(self) -> TransactionCoordinatorService: ...
     @property
-    def share_groups(self) -> "ShareGroupService": ...
+    def share_groups(self) -> ShareGroupService: ...
     @property
-    def share_coordinator(self) -> "ShareCoordinatorService":
+    def share_coordinator(self) -> ShareCoordinatorService:
         """The share coordinator, for the handlers of share group state requests."""
 
     @property
     def controller(self) -> ControllerLink: ...
     @property
-    def logs(self) -> "LogManager": ...
+    def logs(self) -> LogManager: ...
     @property
-    def fetch_sessions(self) -> "FetchSessionCache": ...
+    def fetch_sessions(self) -> FetchSessionCache: ...
     @property
-    def share_partitions(self) -> "SharePartitionManager": ...
+    def share_partitions(self) -> SharePartitionManager: ...
     @property
-    def client_metrics(self) -> "ClientMetricsManager": ...
+    def client_metrics(self) -> ClientMetricsManager: ...
     @property
     def producer_ids(self) -> ProducerIds: ...
     @property
@@ -158,7 +158,7 @@ class Services(Protocol):
     def has_fault(self) -> Callable[[int], bool]:
         """A function that returns whether an injected fault may apply to the requests with an API key."""
 
-    def endpoint_for(self, ctx: "RequestContext", node_id: int) -> tuple[str, int]:
+    def endpoint_for(self, ctx: RequestContext, node_id: int) -> tuple[str, int]:
         """Returns the host and port to advertise to this client for a node, on the listener of the request.
 
         Without advertised.listeners, this is the address that the client connected to. Raises KafkaError

@@ -57,7 +57,7 @@ def _run_zookeeper(file: str | None) -> int:
     return server.main_with_file(file) if file and not is_stock_file(file) else server.main(os.environ)
 
 
-def _server_options(script: str, arguments: list[str]) -> "Namespace":
+def _server_options(script: str, arguments: list[str]) -> Namespace:
     """Parses the arguments of Kafka's start scripts. With -daemon, only a child process returns."""
     from pykbroker.cli.common.parser import Parser
 
@@ -108,7 +108,7 @@ def _run_broker(script: str, arguments: list[str], *, is_guessed: bool) -> int:
     return exit_code
 
 
-def _accept_new_addresses(node: "Node") -> "Listener":
+def _accept_new_addresses(node: Node) -> Listener:
     from pykbroker.image.readvertise import Listener
     from pykbroker.image.settings import advertising
     from pykbroker.image.zookeeper.member import IS_READY
@@ -116,7 +116,7 @@ def _accept_new_addresses(node: "Node") -> "Listener":
     return Listener(node.id, IS_READY, partial(advertising, node, dict(os.environ)))
 
 
-def _ready_lines(node: "Node") -> str:
+def _ready_lines(node: Node) -> str:
     """Returns the Kafka log lines that tools wait for to detect readiness."""
     lines = []
     if node.is_broker:
@@ -128,7 +128,7 @@ def _ready_lines(node: "Node") -> str:
 
 
 @contextmanager
-def _announced_when_ready(node: "Node") -> Iterator[None]:
+def _announced_when_ready(node: Node) -> Iterator[None]:
     """Forwards standard output. After the "pykbroker ready:" line, notifies ZooKeeper and inserts Kafka's lines."""
     output = os.dup(1)
     reading, writing = os.pipe()

@@ -37,7 +37,7 @@ def frame_group_record(key: Any, value: Any, version: int) -> tuple[bytes, bytes
     return frame_record(key, value, version)
 
 
-def _plain(key: "OffsetCommitKey", value: "OffsetCommitValue") -> tuple[bytes, bytes] | None:
+def _plain(key: OffsetCommitKey, value: OffsetCommitValue) -> tuple[bytes, bytes] | None:
     metadata, topic_id = value.metadata.encode(), value.topic_id
     if len(metadata) > _MAX_METADATA_BYTES or topic_id == ZERO_UUID or value.unknown_tags:
         return None

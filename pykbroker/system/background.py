@@ -22,7 +22,7 @@ _STOP = ".stop"  # on Windows, a file with this suffix after the lock's name req
 
 def start_python(
     arguments: Sequence[str], environ: Mapping[str, str], directory: str, output: int, first_path: Sequence[str] = ()
-) -> "subprocess.Popen[bytes]":
+) -> subprocess.Popen[bytes]:
     """Starts Python with `first_path` and this process's import path, and a pipe as its input. Raises OSError."""
     import subprocess  # slow to import, and the broker itself does not need it
 

@@ -89,7 +89,7 @@ def _last_error(path: str | None = None) -> OSError:
     return OSError(None, ctypes.FormatError(code), path, code)
 
 
-def open_epoll() -> "Epoll | None":
+def open_epoll() -> Epoll | None:
     return None
 
 

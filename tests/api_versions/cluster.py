@@ -105,7 +105,7 @@ class Cluster:
         assert errors_of(response) == expected, f"{api} v{version}: {response}"
         return response
 
-    def shared[T](self, make: Callable[["Cluster"], T]) -> T:
+    def shared[T](self, make: Callable[[Cluster], T]) -> T:
         """Returns what `make` has returned at its first call, for state that no case changes."""
         if make not in self._shared:
             self._shared[make] = make(self)

@@ -56,11 +56,11 @@ class Folder:
         self.now: dict[str, Node] = {}
         self.pending: list[dict[str, Node | None]] = []
 
-    def change(self, names: "dict[str, Node | None]") -> None:
+    def change(self, names: dict[str, Node | None]) -> None:
         self.pending.append(names)
         _apply(self.now, names)
 
-    def after(self, count: int) -> "dict[str, Node]":
+    def after(self, count: int) -> dict[str, Node]:
         names = dict(self.durable)
         for change in self.pending[:count]:
             _apply(names, change)
@@ -74,7 +74,7 @@ class Folder:
 Node = Content | Folder
 
 
-def _apply(names: dict[str, Node], change: "dict[str, Node | None]") -> None:
+def _apply(names: dict[str, Node], change: dict[str, Node | None]) -> None:
     for name, node in change.items():
         if node is None:
             names.pop(name, None)

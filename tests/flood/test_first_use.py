@@ -73,7 +73,7 @@ class FreshBroker:
     `imported` returns (source bytes, module) for each import on the event loop since the broker became ready.
     """
 
-    def __init__(self, process: "subprocess.Popen[str]") -> None:
+    def __init__(self, process: subprocess.Popen[str]) -> None:
         self._process = process
         assert process.stdout is not None
         self._output = process.stdout

@@ -57,7 +57,7 @@ class Service(Caller):
             text=True,
         )
 
-    def wait_for(self, text: str = STARTED) -> "Service":
+    def wait_for(self, text: str = STARTED) -> Service:
         """Reads the log up to the next line with `text`."""
         while True:
             self.log += (line := self.process.stdout.readline())

@@ -45,7 +45,7 @@ class Client:
     `version` is the highest that may be used.
     """
 
-    def __init__(self, simulation: "Simulation", name: str) -> None:
+    def __init__(self, simulation: Simulation, name: str) -> None:
         self.name = name
         self.random = Random(f"{simulation.seed} client {name}")
         self.timeout = self.random.choice((3, 3, 10))

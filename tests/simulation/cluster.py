@@ -43,7 +43,7 @@ def describe(partition: PartitionImage) -> str:
 
 
 class Node:
-    def __init__(self, simulation: "Simulation", node_id: int, root: Path) -> None:
+    def __init__(self, simulation: Simulation, node_id: int, root: Path) -> None:
         self.id, self.host, self.roles = node_id, host_of(node_id), simulation.world.roles[node_id]
         self.directories = [str(root / name) for name in "ab"[: simulation.world.log_directories]]
         self.config = BrokerConfig({name: str(value) for name, value in self._settings(simulation).items()})
@@ -59,7 +59,7 @@ class Node:
     def __str__(self) -> str:
         return f"node {self.id}"
 
-    def _settings(self, simulation: "Simulation") -> dict[str, object]:
+    def _settings(self, simulation: Simulation) -> dict[str, object]:
         world = simulation.world
         listeners = [f"PLAINTEXT://{self.host}:{CLIENT_PORT}"] if BROKER in self.roles else []
         listeners += [f"CONTROLLER://{self.host}:{CONTROLLER_PORT}"] if CONTROLLER in self.roles else []
@@ -168,7 +168,7 @@ class Node:
 
 
 class Cluster:
-    def __init__(self, simulation: "Simulation", folder: Path) -> None:
+    def __init__(self, simulation: Simulation, folder: Path) -> None:
         self._world = simulation.world
         self.nodes = [Node(simulation, number, folder / f"node-{number}") for number in self._world.roles]
         self.brokers = [node for node in self.nodes if BROKER in node.roles]

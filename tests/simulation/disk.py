@@ -41,18 +41,18 @@ class NodeDisk(Disk):
         if fd in self._open:  # an object of an ended process may be collected after its descriptor was reused
             super().close(fd)
 
-    def after_exit(self) -> "NodeDisk":
+    def after_exit(self) -> NodeDisk:
         """Returns the disk for the next process. Unsynced changes are still unsynced."""
         for fd in list(self._open):
             self.close(fd)
         return NodeDisk(self.root, self._tree)
 
-    def after_power_failure(self, random: Random) -> "NodeDisk":
+    def after_power_failure(self, random: Random) -> NodeDisk:
         shutil.rmtree(self.root)
         after_power_failure(self._tree, self.root, random)
         return fresh_disk(self.root)
 
-    def replaced(self) -> "NodeDisk":
+    def replaced(self) -> NodeDisk:
         shutil.rmtree(self.root)
         self.root.mkdir()
         return NodeDisk(self.root)

@@ -36,7 +36,7 @@ _MAX_START_GAP = 1.0  # so that all replicas return within the 10 s for which an
 
 
 class Faults:
-    def __init__(self, simulation: "Simulation") -> None:
+    def __init__(self, simulation: Simulation) -> None:
         self._simulation, self._world = simulation, simulation.world
         self._cluster, self._network = simulation.cluster, simulation.network
         self._random = Random(f"{simulation.seed} faults")

@@ -21,7 +21,7 @@ class Transaction:
     name: str
     may_commit: bool = False  # the client has sent its commit
     is_committed: bool = False  # the commit was acknowledged, or a read_committed consumer has seen a record
-    writes: list["Write"] = field(default_factory=list, repr=False)
+    writes: list[Write] = field(default_factory=list, repr=False)
 
 
 @dataclass(eq=False)

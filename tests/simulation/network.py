@@ -29,7 +29,7 @@ def _error(number: int) -> OSError:
 class Descriptor:
     """An object for whose input a task can wait."""
 
-    def __init__(self, network: "Network", process: Process) -> None:
+    def __init__(self, network: Network, process: Process) -> None:
         self.network, self.process = network, process
         self.is_closed = False
         self._number = next(network.numbers)
@@ -64,7 +64,7 @@ class Descriptor:
         if self._waiting is not None:
             self.process.wake(lambda: self._reschedule(outcome.Value(None)))
 
-    def _reschedule(self, result: "outcome.Outcome[None]") -> None:
+    def _reschedule(self, result: outcome.Outcome[None]) -> None:
         task, self._waiting = self._waiting, None
         if task is not None:
             trio.lowlevel.reschedule(task, result)
@@ -77,7 +77,7 @@ class Descriptor:
 class Epoll(Descriptor):
     """An edge-triggered epoll."""
 
-    def __init__(self, network: "Network", process: Process) -> None:
+    def __init__(self, network: Network, process: Process) -> None:
         super().__init__(network, process)
         self._events: dict[int, int] = {}
 
@@ -95,7 +95,7 @@ class Epoll(Descriptor):
         self.network.descriptors[fd].epoll = None
         self._events.pop(fd, None)
 
-    def report(self, connection: "Connection") -> None:
+    def report(self, connection: Connection) -> None:
         self._events[connection.fileno()] = _READABLE | (ENDS if connection.has_ended else 0)
         self.signal()
 
@@ -107,7 +107,7 @@ class Epoll(Descriptor):
 class _Socket(Descriptor):
     family = socket.AF_INET
 
-    def __init__(self, network: "Network", process: Process, port: int) -> None:
+    def __init__(self, network: Network, process: Process, port: int) -> None:
         super().__init__(network, process)
         self.address = process.host, port
 
@@ -122,7 +122,7 @@ class _Socket(Descriptor):
 
 
 class Listening(_Socket):
-    def __init__(self, network: "Network", process: Process, port: int) -> None:
+    def __init__(self, network: Network, process: Process, port: int) -> None:
         super().__init__(network, process, port)
         self.backlog: deque[Connection] = deque()
         if self.address in network.listening:
@@ -133,7 +133,7 @@ class Listening(_Socket):
     def is_readable(self) -> bool:
         return bool(self.backlog)
 
-    def accept(self) -> tuple["Connection", tuple[str, int]]:
+    def accept(self) -> tuple[Connection, tuple[str, int]]:
         if self.is_closed or not self.backlog:
             raise _error(errno.EBADF if self.is_closed else errno.EAGAIN)
         connection = self.backlog.popleft()
@@ -150,7 +150,7 @@ class Listening(_Socket):
 class Connection(_Socket):
     """One end of a connection. Its send buffer has no limit."""
 
-    def __init__(self, network: "Network", process: Process, port: int) -> None:
+    def __init__(self, network: Network, process: Process, port: int) -> None:
         super().__init__(network, process, port)
         self.peer: Connection
         self.epoll: Epoll | None = None

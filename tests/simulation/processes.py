@@ -41,7 +41,7 @@ class Scheduler:
         """Plans `action`, which may run in any process. It must not call Trio."""
         heapq.heappush(self._events, (time, next(self._numbers), action))
 
-    def next_process(self) -> "Process":
+    def next_process(self) -> Process:
         """Advances the time until a process can run, and returns that process."""
         while True:
             while not self.ready:

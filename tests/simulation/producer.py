@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 class Producer:
     """An idempotent producer that repeats each batch until it is acknowledged, and records it in the ledger."""
 
-    def __init__(self, simulation: "Simulation", name: str) -> None:
+    def __init__(self, simulation: Simulation, name: str) -> None:
         self.client, self.name = Client(simulation, name), name
         self.id = self.epoch = -1
         self.transactional_id: str | None = None
@@ -26,7 +26,7 @@ class Producer:
         self.sequences: Counter[TopicPartition] = Counter()
         self._simulation = simulation
 
-    async def init(self) -> "Producer":
+    async def init(self) -> Producer:
         response = await self.client.to_any(InitProducerIdRequest(transactional_id=None), version=4)
         self.id, self.epoch = response.producer_id, response.producer_epoch
         return self

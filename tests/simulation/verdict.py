@@ -22,7 +22,7 @@ _LOSS_RULES = ("damaged_batch", "lost_records", "saved_records")
 _POLL_SECONDS = 1.0
 
 
-async def check_partitions(simulation: "Simulation") -> None:
+async def check_partitions(simulation: Simulation) -> None:
     """Writes to each partition, reads it from the leader and from every follower, and compares it with the ledger."""
     producer, logs = await Producer(simulation, "verifier").init(), {}
     for topic in simulation.cluster.image().topics:
@@ -37,7 +37,7 @@ async def check_partitions(simulation: "Simulation") -> None:
     simulation.report(*simulation.ledger.compare(logs))
 
 
-async def _compare_replicas(simulation: "Simulation", client: Client, tp: TopicPartition, log: Log) -> None:
+async def _compare_replicas(simulation: Simulation, client: Client, tp: TopicPartition, log: Log) -> None:
     """A consumer may read from a follower (KIP-392), so replicas must have the leader's records, even after a loss."""
     start = max(log.start, simulation.ledger.deleted_before[tp])
     expected = {offset: value for offset, value in log.values.items() if offset >= start}
@@ -57,7 +57,7 @@ async def _compare_replicas(simulation: "Simulation", client: Client, tp: TopicP
             simulation.fail(f"diverged: node {replica} and the leader differ at offset {differences[0][0]} of {tp}")
 
 
-async def check_why(simulation: "Simulation") -> None:
+async def check_why(simulation: Simulation) -> None:
     async def diagnose(broker: Any) -> tuple[list[Any], list[str]]:
         await broker.why.sweep()
         return broker.why.open_events(), broker.why.failed_rules(0)
@@ -78,7 +78,7 @@ def _is_doubt(node: Node, event: Any) -> bool:
     return event.rule == "saved_records" and (node.has_lost_power or "may have been acknowledged." in event.text)
 
 
-def check_directories(simulation: "Simulation", node: Node) -> None:
+def check_directories(simulation: Simulation, node: Node) -> None:
     """Runs the checks of `pykbroker check-dir --deep` on a node that has stopped gracefully."""
     findings: list[Any] = []
     DataCheck(node.directories, Report(findings.append), is_deep=True, readers=[]).run()

@@ -110,11 +110,11 @@ class ControllerNode:
         """Returns the metadata image that is published to brokers."""
         return self.publisher.image
 
-    def start(self) -> "ControllerNode":
+    def start(self) -> ControllerNode:
         self.controller.start()
         return self
 
-    def again(self, **values: Any) -> "ControllerNode":
+    def again(self, **values: Any) -> ControllerNode:
         """Starts a new controller on the same directory without closing this one, as after a crash."""
         return ControllerNode(self.folder, clock=self.clock, **values).start()
 

@@ -117,7 +117,7 @@ def _produce(broker: Broker, topic: str) -> None:
 
 
 @contextmanager
-def _application(broker: Broker, command: Command, topic: str) -> Iterator[tuple["subprocess.Popen[bytes]", float]]:
+def _application(broker: Broker, command: Command, topic: str) -> Iterator[tuple[subprocess.Popen[bytes], float]]:
     """Runs a consumer in the group named `topic`. Yields its process, and the seconds to its first record."""
     _produce(broker, topic)  # Kafka Streams may have committed the earlier records
     started = time.monotonic()

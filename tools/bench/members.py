@@ -122,7 +122,7 @@ class Classic(Member):
         self._next = templates.first
 
     @classmethod
-    def team(cls, group: str, count: int) -> "list[Classic]":
+    def team(cls, group: str, count: int) -> list[Classic]:
         templates = Templates(group)
         return [cls(templates) for _ in range(count)]
 
@@ -182,7 +182,7 @@ class Consumer(Member):
         self._next = self._beat(rebalance_timeout_ms=60_000, subscribed_topic_names=[topic], topic_partitions=[])
 
     @classmethod
-    def team(cls, group: str, topic: str, count: int) -> "list[Consumer]":
+    def team(cls, group: str, topic: str, count: int) -> list[Consumer]:
         return [cls(group, topic) for _ in range(count)]
 
     @property

@@ -48,7 +48,7 @@ class Field:
     map_key: bool = False
     classic: bool = False  # never compact, even in flexible versions
     zero_copy: bool = False
-    struct: "Struct | None" = None
+    struct: Struct | None = None
     present: frozenset[int] = NEVER
     null_in: frozenset[int] = NEVER
 

@@ -14,7 +14,7 @@ class Message(str):
         assert match, f"{pattern!r} is not in this output:\n{self}"
         return match[match.lastindex or 0]
 
-    def line(self, pattern: str) -> "Message":
+    def line(self, pattern: str) -> Message:
         """Returns the first line that has a match."""
         self.find(pattern)
         return Message(next(line for line in self.splitlines() if re.search(pattern, line)))

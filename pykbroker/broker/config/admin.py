@@ -38,7 +38,7 @@ class ConfigAdmin:
     Resources that get a result here are not forwarded to the controller.
     """
 
-    def __init__(self, node_id: int, configs: "DynamicBrokerConfig", image: "MetadataImage") -> None:
+    def __init__(self, node_id: int, configs: DynamicBrokerConfig, image: MetadataImage) -> None:
         self._node_id = node_id
         self._configs = configs
         self._image = image

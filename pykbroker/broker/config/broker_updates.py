@@ -31,7 +31,7 @@ _THREADS = (
 _FIXED = ("listeners", "listener.security.protocol.map")
 
 
-def validate_update(configs: "DynamicBrokerConfig", proposed: Mapping[str, str], *, per_broker: bool) -> None:
+def validate_update(configs: DynamicBrokerConfig, proposed: Mapping[str, str], *, per_broker: bool) -> None:
     """Raises KafkaError(INVALID_REQUEST) unless `proposed` is valid as the complete dynamic config.
 
     `proposed` replaces this broker's dynamic configs if `per_broker` is true, and the cluster-wide defaults otherwise.
@@ -70,7 +70,7 @@ def _check_value(name: str, value: str, table: Mapping[str, Row]) -> None:
         _reject(f"Invalid value {value} for configuration {name}: Class {value} could not be found.")
 
 
-def _check_together(configs: "DynamicBrokerConfig", levels: BrokerLevels) -> None:
+def _check_together(configs: DynamicBrokerConfig, levels: BrokerLevels) -> None:
     current, proposed = configs.current, effective(configs.static, levels)
     try:
         validate_values(proposed)
@@ -90,7 +90,7 @@ def _check_together(configs: "DynamicBrokerConfig", levels: BrokerLevels) -> Non
         _reject_update(f"Validation of dynamic config update of SSLFactory failed: {error}")
 
 
-def _given(config: "BrokerConfig", name: str) -> Any:
+def _given(config: BrokerConfig, name: str) -> Any:
     """Returns the value that is set, or else Kafka 4.4's default, so that all releases allow the same updates."""
     return config.get(name) if config.is_set(name) else BROKER[name][1]
 
@@ -110,7 +110,7 @@ def _check_cleaner_threads(old: int, new: int) -> None:
         _reject_update(f"Log cleaner threads cannot be increased to more than double the current value {old}")
 
 
-def _check_fixed(current: "BrokerConfig", proposed: "BrokerConfig") -> None:
+def _check_fixed(current: BrokerConfig, proposed: BrokerConfig) -> None:
     for name in _FIXED:
         if proposed.get(name) != current.get(name):
             _reject_update(f"{name} cannot be changed dynamically; set it at startup")

@@ -74,7 +74,7 @@ class DynamicBrokerConfig:
     def topic_config(self, topic: str) -> TopicConfig:
         return self._derive(TopicConfig, "topic", topic, self._image.configs.topic(topic))
 
-    def log_config(self, topic: str) -> "LogConfig":
+    def log_config(self, topic: str) -> LogConfig:
         config = self.topic_config(topic)
         # internal.segment.bytes overrides segment.bytes. Kafka's tests use it to get segments smaller than 1 MiB.
         if config.internal_segment_bytes is not None:
@@ -99,7 +99,7 @@ class DynamicBrokerConfig:
         text = self.levels.broker.get(name, self.levels.cluster.get(name))
         return int(definition[1] if text is None else parse_valid(name, text, definition))
 
-    def on_metadata_update(self, delta: "MetadataDelta", image: MetadataImage) -> Iterator[None] | None:
+    def on_metadata_update(self, delta: MetadataDelta, image: MetadataImage) -> Iterator[None] | None:
         self._image = image
         ours = {(BROKER_RESOURCE, CLUSTER_DEFAULT), (BROKER_RESOURCE, str(self._node_id))}
         if ours.isdisjoint(delta.changed_configs):

@@ -16,13 +16,13 @@ class ListenerConfig:
 
     __slots__ = ("_config", "_prefix", "listener")
 
-    def __init__(self, config: "BrokerConfig", listener: str) -> None:
+    def __init__(self, config: BrokerConfig, listener: str) -> None:
         self.listener = listener
         self._config = config
         self._prefix = f"listener.name.{listener.lower()}."
 
     @property
-    def release(self) -> "Release | None":
+    def release(self) -> Release | None:
         return self._config.release
 
     def own(self, name: str) -> str | None:

@@ -21,7 +21,7 @@ _MAP = "listener.security.protocol.map"
 _LISTENER = r"([^:/]*)://\[?([0-9a-zA-Z\-%._:]*)\]?:(-?[0-9]+)"
 
 
-def client_listeners(config: "BrokerConfig") -> list[Endpoint]:
+def client_listeners(config: BrokerConfig) -> list[Endpoint]:
     """Returns the listeners that are not controller listeners. An empty host means all interfaces."""
     controllers = controller_listener_names(config)
     return [endpoint for endpoint in listeners(config) if endpoint.listener not in controllers]
@@ -42,13 +42,13 @@ def protected_listener(texts: Mapping[str, str]) -> tuple[str, str] | None:
     return None
 
 
-def controller_listeners(config: "BrokerConfig") -> list[Endpoint]:
+def controller_listeners(config: BrokerConfig) -> list[Endpoint]:
     """Returns the listeners that are named in controller.listener.names. There may be none."""
     controllers = controller_listener_names(config)
     return [endpoint for endpoint in listeners(config) if endpoint.listener in controllers]
 
 
-def advertised_listeners(config: "BrokerConfig") -> dict[str, tuple[str, int]] | None:
+def advertised_listeners(config: BrokerConfig) -> dict[str, tuple[str, int]] | None:
     """Returns the advertised (host, port) of each client listener, or None if advertised.listeners is not set.
 
     Omits a listener for which advertised.listeners gives no host. Such a listener advertises the address that the
@@ -61,24 +61,24 @@ def advertised_listeners(config: "BrokerConfig") -> dict[str, tuple[str, int]] |
     return {e.listener: (e.host, e.port) for e in advertised if e.host and e.listener not in controllers}
 
 
-def advertised_endpoints(config: "BrokerConfig") -> list[Endpoint]:
+def advertised_endpoints(config: BrokerConfig) -> list[Endpoint]:
     """Returns all entries of advertised.listeners, as they are written. Raises ConfigError."""
     return _endpoints("advertised.listeners", config.advertised_listeners or (), security_protocols(config))
 
 
-def advertised_controllers(config: "BrokerConfig") -> dict[str, tuple[str, int]]:
+def advertised_controllers(config: BrokerConfig) -> dict[str, tuple[str, int]]:
     """Returns the (host, port) of each controller listener for which advertised.listeners gives a host."""
     controllers = controller_listener_names(config)
     advertised = advertised_endpoints(config)
     return {e.listener: (e.host, e.port) for e in advertised if e.host and e.listener in controllers}
 
 
-def listeners(config: "BrokerConfig") -> list[Endpoint]:
+def listeners(config: BrokerConfig) -> list[Endpoint]:
     """Returns all entries of `listeners`, in order. Raises ConfigError."""
     return _endpoints("listeners", config.listeners, security_protocols(config))
 
 
-def advertised_controller_listener(config: "BrokerConfig") -> Endpoint | None:
+def advertised_controller_listener(config: BrokerConfig) -> Endpoint | None:
     """Returns the advertised endpoint of the first controller listener. Its host is empty if none is configured.
 
     Kafka: KafkaConfig.effectiveAdvertisedControllerListeners. Raises ConfigError.
@@ -89,7 +89,7 @@ def advertised_controller_listener(config: "BrokerConfig") -> Endpoint | None:
     return match._replace(host="") if match is not None and match.host == "0.0.0.0" else match
 
 
-def advertised_names(config: "BrokerConfig") -> list[str]:
+def advertised_names(config: BrokerConfig) -> list[str]:
     """Returns the names of the listeners that are advertised to clients. Raises ConfigError."""
     if config.advertised_listeners is None:
         return [endpoint.listener for endpoint in client_listeners(config)]
@@ -98,16 +98,16 @@ def advertised_names(config: "BrokerConfig") -> list[str]:
     return [endpoint.listener for endpoint in endpoints if endpoint.listener not in controllers]
 
 
-def inter_broker_listener(config: "BrokerConfig") -> str:
+def inter_broker_listener(config: BrokerConfig) -> str:
     """Returns the name of the inter-broker listener (KafkaConfig.interBrokerListenerName)."""
     return (config.inter_broker_listener_name or config.security_inter_broker_protocol).upper()
 
 
-def controller_listener_names(config: "BrokerConfig") -> set[str]:
+def controller_listener_names(config: BrokerConfig) -> set[str]:
     return {name.upper() for name in config.controller_listener_names}
 
 
-def security_protocols(config: "BrokerConfig") -> dict[str, str]:
+def security_protocols(config: BrokerConfig) -> dict[str, str]:
     """Returns the security protocol of each listener. Raises ConfigError.
 
     If listener.security.protocol.map is not set, controller listeners default to PLAINTEXT.

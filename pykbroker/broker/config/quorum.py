@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from pykbroker.broker.config.broker_config import BrokerConfig
 
 
-def quorum_voters(config: "BrokerConfig") -> dict[int, tuple[str, int]]:
+def quorum_voters(config: BrokerConfig) -> dict[int, tuple[str, int]]:
     """Returns the (host, port) of each static voter, by node id. Raises ConfigError."""
     voters = {}
     for voter in config.controller_quorum_voters:
@@ -26,7 +26,7 @@ def quorum_voters(config: "BrokerConfig") -> dict[int, tuple[str, int]]:
     return voters
 
 
-def bootstrap_controllers(config: "BrokerConfig") -> list[tuple[str, int]]:
+def bootstrap_controllers(config: BrokerConfig) -> list[tuple[str, int]]:
     """Returns the (host, port) of the controllers to contact to discover the leader. Raises ConfigError."""
     controllers = []
     for server in config.controller_quorum_bootstrap_servers:
@@ -57,7 +57,7 @@ def lowest_controller(servers: list[tuple[str, int]], environ: Mapping[str, str]
     return min(servers, key=rank)
 
 
-def has_other_voters(config: "BrokerConfig") -> bool:
+def has_other_voters(config: BrokerConfig) -> bool:
     """Returns whether this node has the controller role, and its quorum settings name other nodes with that role."""
     if "controller" not in config.process_roles:
         return False
@@ -67,14 +67,14 @@ def has_other_voters(config: "BrokerConfig") -> bool:
     return bool(servers and controller_listeners(config)) and not all(_is_own(config, *server) for server in servers)
 
 
-def own_listed_address(config: "BrokerConfig") -> tuple[str, int] | None:
+def own_listed_address(config: BrokerConfig) -> tuple[str, int] | None:
     """Returns this controller's address in controller.quorum.voters or .bootstrap.servers, if it is evident."""
     if voters := quorum_voters(config):
         return voters.get(config.node_id)
     return next((server for server in bootstrap_controllers(config) if _is_own(config, *server)), None)
 
 
-def _is_own(config: "BrokerConfig", host: str, port: int) -> bool:
+def _is_own(config: BrokerConfig, host: str, port: int) -> bool:
     """Returns whether an address is evidently that of one of this node's controller listeners."""
     from pykbroker.broker.config.sources.hosts import is_local_host, is_localhost
 

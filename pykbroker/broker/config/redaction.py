@@ -68,7 +68,7 @@ def _redact_url(url: str) -> str:
     return f"{address}?{HIDDEN}" if query else address + "?" * url.endswith("?")
 
 
-def redact_field(field: "FieldSchema", value: Any, name: object) -> Any:
+def redact_field(field: FieldSchema, value: Any, name: object) -> Any:
     """Returns a message field's value with secrets hidden. `name` is the value of the sibling field "name", if any."""
     if value is None:
         return None
@@ -79,7 +79,7 @@ def redact_field(field: "FieldSchema", value: Any, name: object) -> Any:
     return redact_text(value) if field.attribute == "error_message" else value
 
 
-def redacted_json(message: "Message", version: int) -> dict[str, Any]:
+def redacted_json(message: Message, version: int) -> dict[str, Any]:
     """Returns the JSON form of a message without its secrets."""
     # Imported here, because loading these modules would slow down startup.
     from pykbroker.protocol.json_form import to_json

@@ -80,7 +80,7 @@ class ConfigValues:
 class BrokerValues(ConfigValues):
     """The hand-written part of BrokerConfig."""
 
-    release: "Release | None"  # the Kafka release that the node acts as, or None for the default
+    release: Release | None  # the Kafka release that the node acts as, or None for the default
     definitions: Definitions
     has_kafka_timing: bool  # whether groups, empty fetches, followers and transaction markers wait as long as in Kafka
     is_strict: bool  # see KAFKA_STRICT
@@ -90,7 +90,7 @@ class BrokerValues(ConfigValues):
     from_variables: frozenset[str] = frozenset()
     adapted: frozenset[str] = frozenset()  # the names whose values were rewritten to work on this machine
 
-    def __init__(self, texts: Mapping[str, str] | None = None, *, static: "BrokerValues | None" = None) -> None:
+    def __init__(self, texts: Mapping[str, str] | None = None, *, static: BrokerValues | None = None) -> None:
         """Parses `texts` for the release of `static`, or else for their own. Raises InvalidValue or ConfigError."""
         texts = dict(texts or {})
         self.release = release_in(texts) if static is None else static.release
@@ -133,7 +133,7 @@ class BrokerValues(ConfigValues):
         return type(self)(self._merged(texts), static=self)
 
 
-def definitions_for(release: "Release | None", *, kafka_timing: bool = False) -> Definitions:
+def definitions_for(release: Release | None, *, kafka_timing: bool = False) -> Definitions:
     """Returns the configs of a release. With `kafka_timing`, the group timings have Kafka's defaults, not ours."""
     if kafka_timing:
         definitions = definitions_for(release)
@@ -165,7 +165,7 @@ def names_zookeeper(texts: Mapping[str, str]) -> bool:
     return bool(texts.get("zookeeper.connect", "").strip())
 
 
-def release_in(texts: Mapping[str, str]) -> "Release | None":
+def release_in(texts: Mapping[str, str]) -> Release | None:
     """Returns the release that a node's settings choose, or None for the default. Raises ConfigError."""
     if version := texts.get(KAFKA_VERSION, "").strip():
         return checked_release(version, KAFKA_VERSION)
@@ -176,7 +176,7 @@ def release_in(texts: Mapping[str, str]) -> "Release | None":
     return None
 
 
-def checked_release(version: object, option: str = "version") -> "Release":
+def checked_release(version: object, option: str = "version") -> Release:
     """Returns the release that a user gave as the value of `option`. Raises ConfigError."""
     from pykbroker.protocol.releases.release import release_of
 

@@ -97,7 +97,7 @@ class _Index:
         return self._by_part[part].get(value, ())
 
 
-def _check_count(records: "list[Message]") -> None:
+def _check_count(records: list[Message]) -> None:
     if len(records) > MAX_RECORDS_PER_USER_OP:
         raise KafkaError(
             ErrorCode.POLICY_VIOLATION, f"Cannot change more than {MAX_RECORDS_PER_USER_OP} acls in a single operation."

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
 
 
-def min_isr_to_store(config: "BrokerConfig") -> int | None:
+def min_isr_to_store(config: BrokerConfig) -> int | None:
     """Returns None in ZooKeeper mode, where a stored min.insync.replicas would hide later edits of the setting.
 
     ELR stays safe there, because the controller takes the setting from its brokers. A configured quorum does not.
@@ -22,7 +22,7 @@ def min_isr_to_store(config: "BrokerConfig") -> int | None:
     return None if config.has_zookeeper_setup and not has_quorum else config.min_insync_replicas
 
 
-def bootstrap_records(formatted: "Sequence[Message] | None", min_insync_replicas: int | None) -> "list[Message]":
+def bootstrap_records(formatted: Sequence[Message] | None, min_insync_replicas: int | None) -> list[Message]:
     """Returns the first records of an empty metadata log, as one transaction.
 
     If `formatted` is given, its records are used. Otherwise the records set only the latest metadata.version. If ELR is
@@ -51,7 +51,7 @@ def bootstrap_records(formatted: "Sequence[Message] | None", min_insync_replicas
     return [BeginTransactionRecord(name="Bootstrap records"), *records, EndTransactionRecord()]
 
 
-def clear_outdated_elr(image: MetadataImage, config: "BrokerConfig") -> "list[Message]":
+def clear_outdated_elr(image: MetadataImage, config: BrokerConfig) -> list[Message]:
     """Returns the records that clear the ELR of each partition whose leader can commit without it.
 
     A lower min.insync.replicas in the static settings causes that, because no ClearElrRecord comes with it.
@@ -71,7 +71,7 @@ def clear_outdated_elr(image: MetadataImage, config: "BrokerConfig") -> "list[Me
     ]
 
 
-def abort_transaction() -> "Message":
+def abort_transaction() -> Message:
     """Returns the record that aborts a metadata transaction left open by the previous leader."""
     from pykbroker.protocol.persisted.metadata.abort_transaction_record import AbortTransactionRecord
 
@@ -83,7 +83,7 @@ def controller_registration(
     incarnation_id: Uuid,
     listeners: Iterable[tuple[str, str, int, int]],
     features: Mapping[str, tuple[int, int]],
-) -> "Message":
+) -> Message:
     """Returns the record that registers a controller (KIP-919). A listener is (name, host, port, security protocol)."""
     from pykbroker.protocol.persisted.metadata.register_controller_record import (
         ControllerEndpoint,

@@ -68,7 +68,7 @@ SERVED_BY_CONTROLLER: Mapping[ApiKey, str] = {
 class ControllerDispatcher(Dispatcher):
     """A Dispatcher that passes the Controller to its handlers instead of the broker's Services."""
 
-    def __init__(self, controller: "Controller", *, unstable: bool = False) -> None:
+    def __init__(self, controller: Controller, *, unstable: bool = False) -> None:
         super().__init__(cast(Services, controller), SERVED_BY_CONTROLLER, unstable, package="controller")
         self._controller = controller
         # Disables the dispatcher's fast path, which skips quotas. Each request must check for quotas, because this
@@ -76,7 +76,7 @@ class ControllerDispatcher(Dispatcher):
         self.has_detour = True
 
     @property
-    def quotas(self) -> "QuotaManagers | None":
+    def quotas(self) -> QuotaManagers | None:
         return self._controller.quotas
 
     def open_forwarded(self, ctx: RequestContext, client_host: str, principal: str) -> Session:

@@ -117,7 +117,7 @@ def _is_resolvable(host: str) -> bool:
 
 def _records(
     entity: QuotaEntity, quotas: Sequence[tuple[str, float | None]], current: Mapping[str, float]
-) -> "list[Message]":
+) -> list[Message]:
     """Returns a record for each quota whose value differs from `current`."""
     entries = [EntityData(*part) for part in entity]
     return [

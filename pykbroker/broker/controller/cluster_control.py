@@ -45,7 +45,7 @@ def check_broker_epoch(image: MetadataImage, broker_id: int, epoch: int) -> Brok
 class ClusterControl:
     """Builds the records for broker state changes from one image. Only `postpones` has side effects."""
 
-    def __init__(self, image: MetadataImage, config: "BrokerConfig", postpones: Postpones | None = None) -> None:
+    def __init__(self, image: MetadataImage, config: BrokerConfig, postpones: Postpones | None = None) -> None:
         self._postpones = postpones
         self._image = image
         self._config = config
@@ -54,8 +54,8 @@ class ClusterControl:
     # Registration
 
     def register(
-        self, request: "BrokerRegistrationRequest", new_epoch: int, *, has_session: bool
-    ) -> "tuple[list[Message], int]":
+        self, request: BrokerRegistrationRequest, new_epoch: int, *, has_session: bool
+    ) -> tuple[list[Message], int]:
         """Returns (records, broker epoch) for a broker's registration.
 
         `new_epoch` is the offset that the first record will get. `has_session` means that the process that last
@@ -78,7 +78,7 @@ class ClusterControl:
             record.broker_epoch = new_epoch
         return [*records, record], record.broker_epoch
 
-    def _check_registration(self, request: "BrokerRegistrationRequest", *, has_session: bool) -> None:
+    def _check_registration(self, request: BrokerRegistrationRequest, *, has_session: bool) -> None:
         cluster_id = self._image.cluster_id
         if request.cluster_id != cluster_id:
             raise KafkaError(
@@ -108,7 +108,7 @@ class ClusterControl:
                 if other.id != broker_id and directory in other.directories:
                     raise _invalid(f"Broker {other.id} is already registered with directory {directory}")
 
-    def _registration_record(self, request: "BrokerRegistrationRequest") -> "RegisterBrokerRecord":
+    def _registration_record(self, request: BrokerRegistrationRequest) -> RegisterBrokerRecord:
         from pykbroker.protocol.persisted.metadata.register_broker_record import (
             BrokerEndpoint,
             BrokerFeature,
@@ -140,7 +140,7 @@ class ClusterControl:
 
     # Broker state changes
 
-    def fence(self, broker: BrokerRegistration) -> "list[Message]":
+    def fence(self, broker: BrokerRegistration) -> list[Message]:
         """Returns the records that fence the broker and remove it from all ISRs.
 
         The only broker of a cluster may stay in its ISRs if it has many partitions (see `_is_single_node`).
@@ -153,7 +153,7 @@ class ClusterControl:
         records.append(BrokerRegistrationChangeRecord(broker_id=broker.id, broker_epoch=broker.epoch, fenced=1))
         return records
 
-    def unfence(self, broker: BrokerRegistration) -> "list[Message]":
+    def unfence(self, broker: BrokerRegistration) -> list[Message]:
         """Returns the records that unfence the broker and elect it for leaderless partitions where it is eligible."""
         from pykbroker.protocol.persisted.metadata.broker_registration_change_record import (
             BrokerRegistrationChangeRecord,
@@ -167,7 +167,7 @@ class ClusterControl:
                 records.extend(self._update(topic, index, partition, add=broker.id))
         return records
 
-    def unregister(self, broker_id: int) -> "list[Message]":
+    def unregister(self, broker_id: int) -> list[Message]:
         """Returns the records that remove a broker permanently. Raises KafkaError(BROKER_ID_NOT_REGISTERED)."""
         from pykbroker.protocol.persisted.metadata.unregister_broker_record import UnregisterBrokerRecord
 
@@ -176,7 +176,7 @@ class ClusterControl:
             raise KafkaError(ErrorCode.BROKER_ID_NOT_REGISTERED, f"Broker ID {broker_id} is not currently registered")
         return [*self._without(broker_id), UnregisterBrokerRecord(broker_id=broker_id, broker_epoch=broker.epoch)]
 
-    def unregister_controller(self, controller_id: int) -> "list[Message]":
+    def unregister_controller(self, controller_id: int) -> list[Message]:
         """Returns the record that removes a controller permanently. Raises KafkaError."""
         from pykbroker.protocol.persisted.metadata.unregister_controller_record import UnregisterControllerRecord
 
@@ -191,7 +191,7 @@ class ClusterControl:
             )
         return [UnregisterControllerRecord(controller_id=controller_id)]
 
-    def begin_controlled_shutdown(self, broker: BrokerRegistration) -> "list[Message]":
+    def begin_controlled_shutdown(self, broker: BrokerRegistration) -> list[Message]:
         """Returns the records that start a controlled shutdown and move leadership to other brokers (KIP-841)."""
         from pykbroker.protocol.persisted.metadata.broker_registration_change_record import (
             BrokerRegistrationChangeRecord,
@@ -204,7 +204,7 @@ class ClusterControl:
             )
         return [*records, *self._without(broker.id)]
 
-    def cordon(self, broker: BrokerRegistration, directories: list[Uuid] | None) -> "list[Message]":
+    def cordon(self, broker: BrokerRegistration, directories: list[Uuid] | None) -> list[Message]:
         """Returns the record that sets the broker's cordoned directories (KIP-1066). None means no change."""
         from pykbroker.protocol.persisted.metadata.broker_registration_change_record import (
             BrokerRegistrationChangeRecord,
@@ -218,7 +218,7 @@ class ClusterControl:
             )
         ]
 
-    def directories_offline(self, broker: BrokerRegistration, offline: Iterable[Uuid]) -> "list[Message]":
+    def directories_offline(self, broker: BrokerRegistration, offline: Iterable[Uuid]) -> list[Message]:
         """Returns the records for failed log directories. Their replicas leave the ISR and lose leadership."""
         from pykbroker.protocol.persisted.metadata.broker_registration_change_record import (
             BrokerRegistrationChangeRecord,
@@ -254,14 +254,14 @@ class ClusterControl:
             return False
         return sum(len(topic.partitions) for topic in image.topics) >= MANY_PARTITIONS
 
-    def _without(self, broker_id: int) -> "list[Message]":
+    def _without(self, broker_id: int) -> list[Message]:
         records: list[Message] = []
         for topic, index, partition in self._partitions():
             if broker_id in partition.isr:
                 records.extend(self._update(topic, index, partition, remove=broker_id))
         return records
 
-    def _after_shutdown(self, broker_id: int, *, clean: bool) -> "list[Message]":
+    def _after_shutdown(self, broker_id: int, *, clean: bool) -> list[Message]:
         """Returns the records that remove a restarted broker from all ISRs.
 
         After an unclean shutdown it also leaves all ELRs, because it may have lost acknowledged records.
@@ -283,7 +283,7 @@ class ClusterControl:
         remove: int = NO_BROKER,
         add: int = NO_BROKER,
         unclean: int = NO_BROKER,
-    ) -> "list[Message]":
+    ) -> list[Message]:
         def is_acceptable(replica: int) -> bool:
             if replica in (remove, unclean) or not (replica == add or self._is_active(replica)):
                 return False
@@ -305,7 +305,7 @@ class ClusterControl:
         return self._image.topics.partitions()
 
 
-def _check_features(features: "list[Feature]", finalized: Mapping[str, int]) -> None:
+def _check_features(features: list[Feature], finalized: Mapping[str, int]) -> None:
     offered = {f.name: (f.min_supported_version, f.max_supported_version) for f in features}
     for name, (low, high) in offered.items():
         _check_range(name, finalized.get(name, 0), low, high)

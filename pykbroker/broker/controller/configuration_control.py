@@ -58,7 +58,7 @@ class ConfigurationControl:
     """
 
     def __init__(
-        self, image: MetadataImage, config: "BrokerConfig", node_id: int, ctx: RequestContext | None = None
+        self, image: MetadataImage, config: BrokerConfig, node_id: int, ctx: RequestContext | None = None
     ) -> None:
         self._image = image
         self._config = config_of(config, image, node_id)
@@ -256,14 +256,14 @@ def _java_split(text: str) -> list[str]:
     return text.rstrip(",").split(",") if text.strip(",") or not text else []
 
 
-def _records(resource: Resource, changes: Changes) -> "list[Message]":
+def _records(resource: Resource, changes: Changes) -> list[Message]:
     from pykbroker.protocol.persisted.metadata.config_record import ConfigRecord
 
     kind, name = resource
     return [ConfigRecord(resource_type=kind, resource_name=name, name=key, value=v) for key, v in changes.items()]
 
 
-def _clear_elr(records: "Iterable[Message]", image: MetadataImage) -> "list[Message]":
+def _clear_elr(records: Iterable[Message], image: MetadataImage) -> list[Message]:
     """Returns a ClearElrRecord for each change to min.insync.replicas, because the change invalidates the ELR."""
     from pykbroker.protocol.persisted.metadata.clear_elr_record import ClearElrRecord
     from pykbroker.protocol.persisted.metadata.config_record import ConfigRecord
@@ -277,7 +277,7 @@ def _clear_elr(records: "Iterable[Message]", image: MetadataImage) -> "list[Mess
     return cleared
 
 
-def _restore_elr(image: MetadataImage, topic_name: str | None) -> "list[Message]":
+def _restore_elr(image: MetadataImage, topic_name: str | None) -> list[Message]:
     """Returns the records that give partitions without an ISR their ELR back, in one topic or in all.
 
     Such a partition commits nothing, so its ELR stays valid. Kafka clears it, and can then elect only uncleanly.

@@ -91,7 +91,7 @@ class Controller:
         *,
         node_id: int,
         cluster_id: str,
-        config: "BrokerConfig",
+        config: BrokerConfig,
         clock: Clock,
         log: MetadataLog,
         publisher: MetadataPublisher,
@@ -101,8 +101,8 @@ class Controller:
         incarnation_id: Uuid | None = None,
         rng: random.Random | None = None,
         folds_names: Callable[[], bool] = lambda: False,
-        authorizer: "StandardAuthorizer | None" = None,
-        quotas: "Callable[[], QuotaManagers | None]" = lambda: None,
+        authorizer: StandardAuthorizer | None = None,
+        quotas: Callable[[], QuotaManagers | None] = lambda: None,
     ) -> None:
         """`directory_id` identifies the metadata log directory. `endpoints` are the controller's listeners, if any.
 
@@ -197,7 +197,7 @@ class Controller:
             if not broker.fenced and broker.id != self._own_broker:
                 self.heartbeats.adopt(broker.id, broker.epoch, now)
 
-    async def allocate_producer_ids(self, broker_id: int, broker_epoch: int) -> "ProducerIdsBlock":
+    async def allocate_producer_ids(self, broker_id: int, broker_epoch: int) -> ProducerIdsBlock:
         """Raises KafkaError."""
         from pykbroker.broker.controller.producer_id_control import allocate_producer_ids
 
@@ -239,7 +239,7 @@ class Controller:
         ]
         return listeners, supported_features(unstable=self.config.unstable_feature_versions_enable)
 
-    def missing_registration(self) -> "Message | None":
+    def missing_registration(self) -> Message | None:
         """Returns a ControllerRegistration request, or None if the metadata has this incarnation or cannot have it."""
         from pykbroker.protocol.messages.controller_registration import ControllerRegistrationRequest, Feature, Listener
 
@@ -340,7 +340,7 @@ class Controller:
         return pending
 
     def _prepare(
-        self, records: "list[Message]", image: MetadataImage, end: int
+        self, records: list[Message], image: MetadataImage, end: int
     ) -> tuple[bytearray, MetadataDelta, MetadataImage]:
         """Returns the batch, delta and image that _write() would produce for `records` at log end offset `end`."""
         delta = MetadataDelta(image)
@@ -368,7 +368,7 @@ class Controller:
         return pending
 
     @property
-    def quotas(self) -> "QuotaManagers | None":
+    def quotas(self) -> QuotaManagers | None:
         """The quota managers, or None if no client has a quota."""
         return self._quotas()
 
@@ -388,7 +388,7 @@ class Controller:
         return ClusterControl(self.image, self.config, self.postpones)
 
     @property
-    def longest_log(self) -> "LongestLogElections | None":
+    def longest_log(self) -> LongestLogElections | None:
         """The elections that wait for a comparison of logs, or None if this controller postpones none."""
         if not (self.compares_logs and self.is_active and len(self.image.brokers) > 1):
             self._longest_log = None
@@ -399,7 +399,7 @@ class Controller:
         return self._longest_log
 
     @property
-    def postpones(self) -> "Postpones | None":
+    def postpones(self) -> Postpones | None:
         """The function that postpones doubtful elections in the newest image."""
         return None if (elections := self.longest_log) is None else partial(elections.postpones, self.image)
 
@@ -431,7 +431,7 @@ class Controller:
         return self._registered_at.get(broker_id, self._loaded_offset)
 
     def _write(
-        self, records: "Sequence[Message]", pending: Pending[Any] | None = None, response: object = None
+        self, records: Sequence[Message], pending: Pending[Any] | None = None, response: object = None
     ) -> None:
         """Replays and appends the records. Replay comes first so that an invalid record never reaches the log."""
         for start in range(0, len(records), MAX_RECORDS_PER_USER_OP):
@@ -445,7 +445,7 @@ class Controller:
             waiting = pending if is_last else None
             self._writes.append(_Write(offset + 1, delta, self.image, waiting, response))
 
-    def _version_of(self, records: "Sequence[Message]") -> "Callable[[Message], int]":
+    def _version_of(self, records: Sequence[Message]) -> Callable[[Message], int]:
         level = self.image.features.metadata_version
         for record in records:
             if type(record).__name__ == "FeatureLevelRecord" and getattr(record, "name", "") == "metadata.version":

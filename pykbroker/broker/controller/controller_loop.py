@@ -29,7 +29,7 @@ class ControllerLoop:
     """
 
     def __init__(
-        self, controller: Controller, *, waits_for_disk: bool = True, connect: "Connect | None" = None
+        self, controller: Controller, *, waits_for_disk: bool = True, connect: Connect | None = None
     ) -> None:
         """`connect` reaches the brokers, to compare their logs before a doubtful election."""
         self._connect = connect
@@ -89,7 +89,7 @@ class ControllerLoop:
             self._is_surveying = True
             nursery.start_soon(self._survey, elections, name="comparison of logs")
 
-    async def _survey(self, elections: "LongestLogElections") -> None:
+    async def _survey(self, elections: LongestLogElections) -> None:
         from pykbroker.broker.controller.election.longest_log.survey_loop import SurveyLoop
 
         assert self._connect is not None

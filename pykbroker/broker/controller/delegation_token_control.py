@@ -30,12 +30,12 @@ _LATEST: Final = 2**63 - 1
 
 def create_token(
     image: MetadataImage,
-    config: "BrokerConfig",
+    config: BrokerConfig,
     now: int,
     *,
     owner: str,
     requester: str,
-    renewers: "Sequence[str]",
+    renewers: Sequence[str],
     max_lifetime: int,
 ) -> ControllerResult[DelegationTokenImage]:
     """Creates a token. A `max_lifetime` of 0 or less means the configured maximum. Raises KafkaError."""
@@ -55,7 +55,7 @@ def create_token(
 
 
 def renew_token(
-    image: MetadataImage, config: "BrokerConfig", now: int, *, principal: str, secret: bytes, period: int
+    image: MetadataImage, config: BrokerConfig, now: int, *, principal: str, secret: bytes, period: int
 ) -> ControllerResult[int]:
     """Renews the token whose HMAC is `secret` and returns its new expiry time.
 
@@ -70,7 +70,7 @@ def renew_token(
 
 
 def expire_token(
-    image: MetadataImage, config: "BrokerConfig", now: int, *, principal: str, secret: bytes, period: int
+    image: MetadataImage, config: BrokerConfig, now: int, *, principal: str, secret: bytes, period: int
 ) -> ControllerResult[int]:
     """Sets and returns the token's expiry time. A negative `period` removes it immediately. Raises KafkaError."""
     token = _find(image, _secret_key(image, config), secret)
@@ -88,7 +88,7 @@ def remove_expired(image: MetadataImage, now: int) -> ControllerResult[None]:
     return ControllerResult([RemoveDelegationTokenRecord(token_id=token.token_id) for token in expired], None)
 
 
-def _secret_key(image: MetadataImage, config: "BrokerConfig") -> str:
+def _secret_key(image: MetadataImage, config: BrokerConfig) -> str:
     if not config.delegation_token_secret_key:
         raise KafkaError(ErrorCode.DELEGATION_TOKEN_AUTH_DISABLED)
     if not allows_delegation_tokens(image.features.metadata_version):
@@ -117,7 +117,7 @@ def _expiring(token: DelegationTokenImage, at: int) -> ControllerResult[int]:
     return ControllerResult([_record(token._replace(expiration_timestamp=at))], at)
 
 
-def _record(token: DelegationTokenImage) -> "Message":
+def _record(token: DelegationTokenImage) -> Message:
     return DelegationTokenRecord(
         owner=token.owner,
         requester=token.requester,

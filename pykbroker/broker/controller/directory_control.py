@@ -31,7 +31,7 @@ Wanted = Iterable[tuple[Uuid, Uuid, int]]  # directory, topic, partition
 
 def assign_replicas(
     image: MetadataImage,
-    config: "BrokerConfig",
+    config: BrokerConfig,
     broker_id: int,
     broker_epoch: int,
     wanted: Wanted,
@@ -98,13 +98,13 @@ def _is_empty(image: MetadataImage, partition: PartitionImage, broker_id: int) -
 
 def _replace(
     image: MetadataImage,
-    config: "BrokerConfig",
+    config: BrokerConfig,
     topic: TopicImage,
     index: int,
     broker_id: int,
     directory: Uuid,
     postpones: Postpones | None,
-) -> "list[Message]":
+) -> list[Message]:
     """Returns the record that assigns an empty replica to `directory`, and removes it from the ELR.
 
     If the partition has waited only for empty replicas, any replica that is not marked as lost is elected.
@@ -135,7 +135,7 @@ def _in_directory(partition: PartitionImage, broker_id: int, directory: Uuid) ->
 
 def _change(
     image: MetadataImage,
-    config: "BrokerConfig",
+    config: BrokerConfig,
     topic: TopicImage,
     index: int,
     broker_id: int,
@@ -143,7 +143,7 @@ def _change(
     postpones: Postpones | None,
     *,
     is_online: bool,
-) -> "list[Message]":
+) -> list[Message]:
     """Returns the record that assigns the replica to `directory`.
 
     If the directory is offline, the replica leaves the ISR and another leader is elected, uncleanly if the topic allows

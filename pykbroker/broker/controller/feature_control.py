@@ -42,7 +42,7 @@ class FeatureControl:
     def __init__(
         self,
         image: MetadataImage,
-        config: "BrokerConfig",
+        config: BrokerConfig,
         node_id: int,
         kraft_version: int,
         *,
@@ -71,7 +71,7 @@ class FeatureControl:
         """Returns whether the updates raise kraft.version, which makes the quorum dynamic."""
         return KRAFT_VERSION in updates and updates[KRAFT_VERSION].level > self._kraft_version
 
-    def _update(self, name: str, update: Update, proposed: Mapping[str, int]) -> "list[Message]":
+    def _update(self, name: str, update: Update, proposed: Mapping[str, int]) -> list[Message]:
         level, upgrade_type = update
         current = self._kraft_version if name == KRAFT_VERSION else self._image.features.level(name)
         if upgrade_type not in _UPGRADE_TYPES:
@@ -97,7 +97,7 @@ class FeatureControl:
             _check_needs(name, level, proposed)
         return [_level_record(name, level)]
 
-    def _update_kraft_version(self, level: int, current: int) -> "list[Message]":
+    def _update_kraft_version(self, level: int, current: int) -> list[Message]:
         if level < current:
             raise _invalid(KRAFT_VERSION, level, "Can't downgrade the version of this feature.")
         if level == current:
@@ -123,7 +123,7 @@ class FeatureControl:
             if controller.id != self._node_id:
                 yield from _reason(f"Controller {controller.id}", controller.features.get(name, _DISABLED), level)
 
-    def _elr_records(self) -> "list[Message]":
+    def _elr_records(self) -> list[Message]:
         """Returns the records that set a cluster-wide min.insync.replicas and remove per-broker values, as ELR
         requires.
 
@@ -176,13 +176,13 @@ def _check_needs(name: str, level: int, proposed: Mapping[str, int]) -> None:
             )
 
 
-def _level_record(name: str, level: int) -> "Message":
+def _level_record(name: str, level: int) -> Message:
     from pykbroker.protocol.persisted.metadata.feature_level_record import FeatureLevelRecord
 
     return FeatureLevelRecord(name=name, feature_level=level)
 
 
-def _config_record(broker: str, value: str | None) -> "Message":
+def _config_record(broker: str, value: str | None) -> Message:
     from pykbroker.protocol.persisted.metadata.config_record import ConfigRecord
 
     return ConfigRecord(resource_type=BROKER_RESOURCE, resource_name=broker, name=MIN_INSYNC_REPLICAS, value=value)

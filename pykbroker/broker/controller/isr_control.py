@@ -47,7 +47,7 @@ class Altered(NamedTuple):
 
 
 def alter_partitions(
-    image: MetadataImage, config: "BrokerConfig", broker_id: int, broker_epoch: int, wanted: Iterable[Wanted]
+    image: MetadataImage, config: BrokerConfig, broker_id: int, broker_epoch: int, wanted: Iterable[Wanted]
 ) -> ControllerResult[list[Altered]]:
     """Returns the result of each change in `wanted`, in order. Raises KafkaError(STALE_BROKER_EPOCH)."""
     check_broker_epoch(image, broker_id, broker_epoch)
@@ -66,11 +66,11 @@ def alter_partitions(
 
 def _alter(
     image: MetadataImage,
-    config: "BrokerConfig",
+    config: BrokerConfig,
     topic: TopicImage,
     wanted: Wanted,
     broker_id: int,
-    records: "list[Message]",
+    records: list[Message],
 ) -> Altered:
     partition = topic.partitions[wanted.partition]
     record = partition_change(

@@ -85,7 +85,7 @@ def placed(
 
 def partition_records(
     image: MetadataImage, topic_id: Uuid, first: int, assignments: Sequence[tuple[Sequence[int], Sequence[int]]]
-) -> "list[PartitionRecord]":
+) -> list[PartitionRecord]:
     """Returns the records of new partitions from the index `first` on, given the replicas and the ISR of each.
 
     The first ISR member becomes the leader.

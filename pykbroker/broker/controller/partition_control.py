@@ -52,7 +52,7 @@ def _growth(image: MetadataImage, wanted: CreatePartitionsTopic) -> int:
 
 def _partitions(
     image: MetadataImage, wanted: CreatePartitionsTopic, rng: random.Random, charge: Charge
-) -> "list[PartitionRecord]":
+) -> list[PartitionRecord]:
     topic = image.topics.get(wanted.name)
     if topic is None:
         raise KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)

@@ -49,7 +49,7 @@ Errors = list[KafkaError | None]
 
 
 def alter_reassignments(
-    image: MetadataImage, config: "BrokerConfig", wanted: Iterable[Wanted], *, may_change_factor: bool
+    image: MetadataImage, config: BrokerConfig, wanted: Iterable[Wanted], *, may_change_factor: bool
 ) -> Deciding[Errors]:
     """Returns an error for each reassignment, or None if it was accepted.
 
@@ -93,8 +93,8 @@ def _ongoing(image: MetadataImage, topic: str, index: int) -> list[Ongoing]:
 
 
 def _change(
-    image: MetadataImage, config: "BrokerConfig", wanted: Wanted, *, may_change_factor: bool
-) -> "PartitionChangeRecord | None":
+    image: MetadataImage, config: BrokerConfig, wanted: Wanted, *, may_change_factor: bool
+) -> PartitionChangeRecord | None:
     topic = image.topics.get(wanted.topic)
     if topic is None:
         raise KafkaError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"Unable to find a topic named {wanted.topic}.")
@@ -145,8 +145,8 @@ def _check_factor(partition: PartitionImage, replicas: Sequence[int]) -> None:
 
 
 def _cancel(
-    image: MetadataImage, config: "BrokerConfig", topic: TopicImage, index: int, partition: PartitionImage
-) -> "PartitionChangeRecord | None":
+    image: MetadataImage, config: BrokerConfig, topic: TopicImage, index: int, partition: PartitionImage
+) -> PartitionChangeRecord | None:
     if not partition.is_reassigning:
         raise KafkaError(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS)
     back = revert(partition)

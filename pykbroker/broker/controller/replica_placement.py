@@ -45,7 +45,7 @@ def place(
     return [racks.place(replication_factor) for _ in range(partitions)]
 
 
-def _check(racks: "_Racks", replication_factor: int) -> None:
+def _check(racks: _Racks, replication_factor: int) -> None:
     if replication_factor <= 0:
         raise _placement_error(
             f"Invalid replication factor {replication_factor}: the replication factor must be positive."

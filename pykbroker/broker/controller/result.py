@@ -1,12 +1,10 @@
 """The result of a controller operation: records and a response (ControllerResult)."""
 
 from collections.abc import Generator
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
-
-T = TypeVar("T")
 
 # Larger batches are rejected with POLICY_VIOLATION (QuorumController.MAX_RECORDS_PER_USER_OP).
 MAX_RECORDS_PER_USER_OP = 10_000
@@ -18,12 +16,12 @@ PARTITION_CHECKS_PER_YIELD = 300
 class ControllerResult[T](NamedTuple):
     """`records` are appended as one atomic batch and may be empty. `response` is returned once they are durable."""
 
-    records: "list[Message]"
+    records: list[Message]
     response: T
 
 
 # A large operation: a generator that yields periodically and returns its result (Controller.execute_in_turns).
-Deciding: TypeAlias = Generator[None, None, ControllerResult[T]]
+type Deciding[T] = Generator[None, None, ControllerResult[T]]
 
 
 def run_to_completion[T](deciding: Deciding[T]) -> ControllerResult[T]:

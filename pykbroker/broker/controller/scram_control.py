@@ -64,7 +64,7 @@ def _validation_error(image: MetadataImage, change: _Change) -> KafkaError | Non
     return None
 
 
-def _record(change: _Change) -> "Message":
+def _record(change: _Change) -> Message:
     if isinstance(change, ScramCredentialDeletion):
         return RemoveUserScramCredentialRecord(name=change.name, mechanism=change.mechanism)
     mechanism, salted_password = _BY_TYPE[change.mechanism], bytes(change.salted_password)

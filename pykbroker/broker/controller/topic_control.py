@@ -197,7 +197,7 @@ class _Creation:
             self._unified = {unify_collision_characters(n): n for n in names if has_collision_characters(n)}
         return self._unified.get(unify_collision_characters(name))
 
-    def _manual(self, topic: CreatableTopic, topic_id: Uuid) -> "list[PartitionRecord]":
+    def _manual(self, topic: CreatableTopic, topic_id: Uuid) -> list[PartitionRecord]:
         if topic.replication_factor != -1:
             raise KafkaError(
                 ErrorCode.INVALID_REQUEST,
@@ -226,7 +226,7 @@ class _Creation:
             )
         return [partitions[index] for index in range(len(partitions))]
 
-    def _placed(self, topic: CreatableTopic, topic_id: Uuid) -> "list[PartitionRecord]":
+    def _placed(self, topic: CreatableTopic, topic_id: Uuid) -> list[PartitionRecord]:
         if topic.replication_factor < -1 or topic.replication_factor == 0:
             raise KafkaError(
                 ErrorCode.INVALID_REPLICATION_FACTOR,
@@ -255,7 +255,7 @@ def _overrides(topic: CreatableTopic) -> dict[str, str]:
     return {config.name: config.value for config in topic.configs if config.value is not None}
 
 
-def _topic_records(name: str, topic_id: Uuid, overrides: Mapping[str, str]) -> "list[Message]":
+def _topic_records(name: str, topic_id: Uuid, overrides: Mapping[str, str]) -> list[Message]:
     from pykbroker.protocol.persisted.metadata.clear_elr_record import ClearElrRecord
     from pykbroker.protocol.persisted.metadata.config_record import ConfigRecord
     from pykbroker.protocol.persisted.metadata.topic_record import TopicRecord

@@ -41,9 +41,9 @@ class AutoTopicCreation:
     def __init__(
         self,
         link: ControllerLink,
-        config: "BrokerConfig",
+        config: BrokerConfig,
         settled: Callable[[], Awaitable[None]] = at_once,
-        brokers: "Callable[[], Collection[BrokerRegistration]]" = tuple,
+        brokers: Callable[[], Collection[BrokerRegistration]] = tuple,
         *,
         shares_settings: bool = False,
     ) -> None:
@@ -96,7 +96,7 @@ class AutoTopicCreation:
             pending.complete(invalid)
         return invalid
 
-    async def _send(self, ctx: RequestContext, names: list[str]) -> "CreateTopicsResponse":
+    async def _send(self, ctx: RequestContext, names: list[str]) -> CreateTopicsResponse:
         from pykbroker.protocol.messages.create_topics import CreateTopicsRequest
 
         config = self._config if _COORDINATED.isdisjoint(names) else self._config_of_internal_topics()
@@ -104,7 +104,7 @@ class AutoTopicCreation:
         request = CreateTopicsRequest(topics=topics, timeout_ms=self._config.request_timeout_ms)
         return cast("CreateTopicsResponse", await self._link.forward(create_topics_context(ctx), request))
 
-    def _config_of_internal_topics(self) -> "BrokerConfig":
+    def _config_of_internal_topics(self) -> BrokerConfig:
         if len(brokers := self._brokers()) < 2:
             return self._config
         from pykbroker.broker.controller_link.internal_replicas import creation_config
@@ -129,7 +129,7 @@ class InternalTopic:
         await self._broker.topic_creation.create(own, [self._name])
 
 
-def _note_created(ctx: RequestContext, response: "CreateTopicsResponse") -> None:
+def _note_created(ctx: RequestContext, response: CreateTopicsResponse) -> None:
     names = [topic.name for topic in response.topics if not topic.error_code and topic.name not in _COORDINATED]
     if names and ctx.principal != NODE:
         if ctx.history is not None:
@@ -138,7 +138,7 @@ def _note_created(ctx: RequestContext, response: "CreateTopicsResponse") -> None
         note(TopicsAutoCreated(tuple(names[:MAX_TOPICS]), (ctx.client_id or "")[:MAX_NAME_LENGTH], connection))
 
 
-def _report(response: "CreateTopicsResponse") -> None:
+def _report(response: CreateTopicsResponse) -> None:
     rejected = [entry for entry in response.topics if entry.error_code not in _CREATED]
     if rejected:
         first = rejected[0]
@@ -177,7 +177,7 @@ def create_topics_context(ctx: RequestContext) -> RequestContext:
     )
 
 
-def creatable_topic(name: str, config: "BrokerConfig", *, shares_settings: bool = False) -> "CreatableTopic":
+def creatable_topic(name: str, config: BrokerConfig, *, shares_settings: bool = False) -> CreatableTopic:
     """Returns a CreatableTopic with the default size, or with the special settings of an internal topic."""
     from pykbroker.protocol.messages.create_topics import CreatableTopic, CreatableTopicConfig
 
@@ -186,7 +186,7 @@ def creatable_topic(name: str, config: "BrokerConfig", *, shares_settings: bool 
     return CreatableTopic(name=name, num_partitions=partitions, replication_factor=factor, configs=entries)
 
 
-def _settings(name: str, config: "BrokerConfig", shares_settings: bool) -> tuple[int, int, dict[str, str]]:
+def _settings(name: str, config: BrokerConfig, shares_settings: bool) -> tuple[int, int, dict[str, str]]:
     """Returns (partitions, replication factor, configs) for the topic."""
     if name == GROUP_METADATA_TOPIC:
         configs = {
@@ -217,7 +217,7 @@ def _settings(name: str, config: "BrokerConfig", shares_settings: bool) -> tuple
     return *topic_defaults(config, shares_settings=shares_settings), {}
 
 
-def topic_defaults(config: "BrokerConfig", *, shares_settings: bool) -> tuple[int, int]:
+def topic_defaults(config: BrokerConfig, *, shares_settings: bool) -> tuple[int, int]:
     """Returns the partitions and replicas to request for a new topic. The controller replaces -1 with its default."""
     partitions, factor = config.num_partitions, config.default_replication_factor
     if shares_settings:  # the controller knows whether the factor must follow the number of brokers
@@ -231,7 +231,7 @@ def topic_defaults(config: "BrokerConfig", *, shares_settings: bool) -> tuple[in
     )
 
 
-def _transaction_min_isr(config: "BrokerConfig") -> int:
+def _transaction_min_isr(config: BrokerConfig) -> int:
     """Returns Kafka's default instead of ours where it makes an old release fail: with only the factor set to 1."""
     is_default = not config.is_set("transaction.state.log.min.isr")
     has_one_replica = config.transaction_state_log_replication_factor == 1

@@ -26,7 +26,7 @@ CONTROLLERS: Final = 2  # DescribeClusterRequest.EndpointType
 
 
 async def cluster_id_of(
-    controllers: Sequence[tuple[str, int]], connect: "Connect", client_id: NodeClientId, timeout: float
+    controllers: Sequence[tuple[str, int]], connect: Connect, client_id: NodeClientId, timeout: float
 ) -> str:
     """Returns the cluster id from the first controller that responds.
 
@@ -52,7 +52,7 @@ async def cluster_id_of(
     )
 
 
-async def _request_cluster_id(where: tuple[str, int], connect: "Connect", client_id: NodeClientId) -> str:
+async def _request_cluster_id(where: tuple[str, int], connect: Connect, client_id: NodeClientId) -> str:
     response = await describe_cluster(where, connect, client_id)
     if response.error_code or not response.cluster_id:
         detail = response.error_message or (
@@ -64,7 +64,7 @@ async def _request_cluster_id(where: tuple[str, int], connect: "Connect", client
 
 
 async def describe_cluster(
-    where: tuple[str, int], connect: "Connect", client_id: NodeClientId
+    where: tuple[str, int], connect: Connect, client_id: NodeClientId
 ) -> DescribeClusterResponse:
     """Asks one controller on a new connection. Raises NodeUnreachable, MalformedFrame."""
     channel = connect(where, client_id)

@@ -35,7 +35,7 @@ class ClusterSearch:
     def on_failure(self, address: tuple[str, int], reason: str) -> None:
         self.problems[address] = reason
 
-    def on_response(self, address: tuple[str, int], response: "DescribeClusterResponse") -> None:
+    def on_response(self, address: tuple[str, int], response: DescribeClusterResponse) -> None:
         self.problems.pop(address, None)
         if not response.error_code and not response.cluster_id:
             node_ids = {node.broker_id for node in response.brokers}

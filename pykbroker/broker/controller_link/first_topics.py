@@ -56,7 +56,7 @@ def _creatable(topic: FirstTopic, max_replicas: int | None) -> CreatableTopic:
     return CreatableTopic(name=topic.name, num_partitions=topic.partitions, replication_factor=copies, configs=configs)
 
 
-def _report(response: "CreateTopicsResponse", *, may_wait: bool) -> None:
+def _report(response: CreateTopicsResponse, *, may_wait: bool) -> None:
     """Logs the results of the topic creations.
 
     If `may_wait` is true, having too few brokers is not an error, because brokers that start later retry the creation.

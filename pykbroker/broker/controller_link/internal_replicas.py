@@ -38,7 +38,7 @@ _MIN_ISR_SETTINGS = {
 }
 
 
-def has_several_voters(quorum: "QuorumView | None") -> bool:
+def has_several_voters(quorum: QuorumView | None) -> bool:
     return quorum is not None and len(quorum.voters) > 1
 
 
@@ -55,7 +55,7 @@ def _count_with_one_voter(full: int, brokers: Collection[BrokerRegistration]) ->
     return full if len(_usable(brokers)) >= full else 1
 
 
-def full_count(name: str, config: "BrokerConfig") -> int:
+def full_count(name: str, config: BrokerConfig) -> int:
     """Returns the topic's replica count in a cluster that has enough brokers."""
     setting = FACTOR_SETTINGS[name]
     return int(getattr(config, setting.replace(".", "_"))) if setting in config.texts else KAFKAS_REPLICAS
@@ -67,7 +67,7 @@ def is_lowered(image: MetadataImage, name: str) -> bool:
     return topic is not None and image.configs.broker("").get(LOWERED + name) == str(topic.id)
 
 
-def is_our_count(broker: "Services", name: str, replicas: int) -> bool:
+def is_our_count(broker: Services, name: str, replicas: int) -> bool:
     """Returns whether pykbroker has chosen a topic's replica count, where Kafka would have used a higher one."""
     config, setting = broker.config, FACTOR_SETTINGS.get(name)
     if setting is None:
@@ -79,7 +79,7 @@ def is_our_count(broker: "Services", name: str, replicas: int) -> bool:
     return has_derived_factors and len(broker.image.brokers) <= replicas < KAFKAS_REPLICAS
 
 
-def default_min_isr(name: str, config: "BrokerConfig", replicas: int) -> int | None:
+def default_min_isr(name: str, config: BrokerConfig, replicas: int) -> int | None:
     """Returns the topic's min.insync.replicas, or None if that does not depend on the number of brokers."""
     if name not in _MIN_ISR_SETTINGS or config.texts.keys() & {FACTOR_SETTINGS[name], _MIN_ISR_SETTINGS[name]}:
         return None
@@ -87,8 +87,8 @@ def default_min_isr(name: str, config: "BrokerConfig", replicas: int) -> int | N
 
 
 def creation_config(
-    config: "BrokerConfig", quorum: "QuorumView | None", brokers: Collection[BrokerRegistration]
-) -> "BrokerConfig":
+    config: BrokerConfig, quorum: QuorumView | None, brokers: Collection[BrokerRegistration]
+) -> BrokerConfig:
     """Returns the config with the replication defaults for an internal topic that is created now.
 
     With one voter, the minimum ISR stays 1 unless the node is strict, so that the last broker still accepts writes.
@@ -116,7 +116,7 @@ def fewest_replicas(topic: TopicImage) -> int:
     return min((len(each.replicas) - len(each.adding_replicas) for each in topic.partitions.values()), default=0)
 
 
-def short_topics(broker: "Services") -> list[tuple[TopicImage, int]]:
+def short_topics(broker: Services) -> list[tuple[TopicImage, int]]:
     """Returns each internal topic that has too few replicas for the cluster's brokers, with its intended count."""
     brokers = broker.image.brokers.values()
     counts = [(topic, full_count(topic.name, broker.config)) for topic in internal_topics(broker.image)]
@@ -129,7 +129,7 @@ def short_topics(broker: "Services") -> list[tuple[TopicImage, int]]:
     return [(topic, count) for topic, count in counts if fewest_replicas(topic) < count]
 
 
-def was_reassigned(before: TopicImage, after: TopicImage, config: "BrokerConfig", registered: Set[int]) -> bool:
+def was_reassigned(before: TopicImage, after: TopicImage, config: BrokerConfig, registered: Set[int]) -> bool:
     """Returns whether a partition has lost a replica and is below the full count. Only users remove replicas.
 
     A change that drops a broker that is no longer `registered` is no choice of a lower count.

@@ -39,7 +39,7 @@ class InternalReplicasLoop:
         self._last_error = ""
         self._wake = trio.Event()
 
-    def on_metadata_update(self, delta: "MetadataDelta", image: MetadataImage) -> None:
+    def on_metadata_update(self, delta: MetadataDelta, image: MetadataImage) -> None:
         self._observe()
 
     def _observe(self) -> None:
@@ -112,7 +112,7 @@ class InternalReplicasLoop:
         request = api.IncrementalAlterConfigsRequest(resources=[resource])
         _check(*(await self._send(ApiKey.INCREMENTAL_ALTER_CONFIGS, request)).responses)
 
-    async def _send(self, api_key: int, request: "Message") -> Any:
+    async def _send(self, api_key: int, request: Message) -> Any:
         """Uses the oldest version, which the controllers of all Kafka releases accept."""
         ctx = RequestContext(api_key, API_TABLE[api_key].min_version, principal=NODE)
         return await self._broker.controller.forward(ctx, request)

@@ -42,7 +42,7 @@ _FINAL = (ErrorCode.INCONSISTENT_CLUSTER_ID, ErrorCode.INVALID_REGISTRATION, Err
 class Link(Protocol):
     """The part of ControllerLink that LifecycleLoop uses."""
 
-    async def call(self, api_key: int, request: "Message") -> "Message":
+    async def call(self, api_key: int, request: Message) -> Message:
         """Sends a request to the controller and returns its response. Raises KafkaError."""
 
 
@@ -59,7 +59,7 @@ class LifecycleLoop:
         self,
         *,
         link: Link,
-        config: "BrokerConfig",
+        config: BrokerConfig,
         image: Callable[[], MetadataImage],
         node_id: int,
         cluster_id: str,

@@ -43,10 +43,10 @@ class LocalControllerLink:
     def controller_versions(self) -> Mapping[int, tuple[int, int]] | None:
         return None if self.remote is None else self.remote.controller_versions
 
-    def quorum_view(self) -> "QuorumView | None":
+    def quorum_view(self) -> QuorumView | None:
         return None if self.remote is None else self.remote.quorum_view()
 
-    async def forward(self, ctx: RequestContext, request: "Message") -> "Message":
+    async def forward(self, ctx: RequestContext, request: Message) -> Message:
         """Returns the controller's response once this broker has applied the resulting metadata.
 
         Raises KafkaError, with INVALID_REQUEST for an API that the controller does not serve.
@@ -55,7 +55,7 @@ class LocalControllerLink:
         await self.known()
         return response
 
-    async def _execute(self, ctx: RequestContext, request: "Message") -> "Message":
+    async def _execute(self, ctx: RequestContext, request: Message) -> Message:
         response = guarded(self.handler(ctx.api_key))(self.controller, ctx, request)
         return cast("Message", await response if isinstance(response, CoroutineType) else response)
 
@@ -78,7 +78,7 @@ class LocalControllerLink:
         block = await self.controller.allocate_producer_ids(self._node_id, epoch)
         return block.first, block.size
 
-    async def call(self, api_key: int, request: "Message") -> "Message":
+    async def call(self, api_key: int, request: Message) -> Message:
         """Executes one of the broker's own requests, such as a registration or heartbeat. Raises KafkaError."""
         if self.remote is not None:
             return await self.remote.call(api_key, request)

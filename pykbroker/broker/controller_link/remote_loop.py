@@ -59,14 +59,14 @@ class RemoteControllerLink:
         self,
         *,
         node_id: int,
-        config: "BrokerConfig",
+        config: BrokerConfig,
         connect: Connect,
         leader: Callable[[], Address | None],
-        image: "Callable[[], MetadataImage]",
+        image: Callable[[], MetadataImage],
         wait_for_offset: Callable[[int], Awaitable[None]],
         versions: Callable[[], Mapping[int, tuple[int, int]] | None] = lambda: None,
         kraft_version: Callable[[], int] = lambda: 0,
-        view: "Callable[[], QuorumView | None]" = lambda: None,
+        view: Callable[[], QuorumView | None] = lambda: None,
     ) -> None:
         self._node_id = node_id
         self._config = config
@@ -91,7 +91,7 @@ class RemoteControllerLink:
     def kraft_version(self) -> int:
         return self._kraft_version()
 
-    def quorum_view(self) -> "QuorumView | None":
+    def quorum_view(self) -> QuorumView | None:
         return self._view()
 
     def leader_changed(self) -> None:
@@ -109,14 +109,14 @@ class RemoteControllerLink:
 
     # request.ControllerLink
 
-    async def forward(self, ctx: RequestContext, request: "Message") -> "Message":
+    async def forward(self, ctx: RequestContext, request: Message) -> Message:
         """Forwards a request and returns the controller's response.
 
         Raises KafkaError(REQUEST_TIMED_OUT) if no controller responds in time. Raises MalformedFrame if the controller
         lacks the API version, so that the client reconnects and fetches the versions again.
         """
 
-        async def send_once(channel: NodeChannel, left: float) -> "Message | None":
+        async def send_once(channel: NodeChannel, left: float) -> Message | None:
             # A controller lacks the versions that Kafka 4 has removed. Its lowest version has all of their fields.
             wanted = max(ctx.api_version, API_TABLE[ctx.api_key].min_version)
             version = await _version(channel, ctx.api_key, wanted, left)
@@ -162,10 +162,10 @@ class RemoteControllerLink:
         response = cast("AllocateProducerIdsResponse", await self.call(ApiKey.ALLOCATE_PRODUCER_IDS, request))
         return response.producer_id_start, response.producer_id_len
 
-    async def call(self, api_key: int, request: "Message") -> "Message":
+    async def call(self, api_key: int, request: Message) -> Message:
         """Sends one of the broker's own requests. Raises KafkaError with the top-level error or REQUEST_TIMED_OUT."""
 
-        async def send_once(channel: NodeChannel, left: float) -> "Message | None":
+        async def send_once(channel: NodeChannel, left: float) -> Message | None:
             response = await _send(channel, api_key, request, left)
             code = getattr(response, "error_code", 0)
             if code not in (0, ErrorCode.NOT_CONTROLLER):
@@ -193,8 +193,8 @@ class RemoteControllerLink:
         name: str,
         api_key: int,
         timeout: float,
-        send: "Callable[[NodeChannel, float], Awaitable[Message | None]]",
-    ) -> "Message":
+        send: Callable[[NodeChannel, float], Awaitable[Message | None]],
+    ) -> Message:
         """Calls `send(channel, seconds left)` until it returns a response.
 
         `send` returns None if the node that it reached is not the active controller.
@@ -240,7 +240,7 @@ async def _version(channel: NodeChannel, api_key: int, wanted: int, timeout: flo
     return min(wanted, versions.get(api_key, (0, wanted))[1])
 
 
-async def _send(channel: NodeChannel, api_key: int, request: "Message", timeout: float) -> "Message":
+async def _send(channel: NodeChannel, api_key: int, request: Message, timeout: float) -> Message:
     """Sends the request in the highest common version. Raises NodeUnreachable."""
     version = await _version(channel, api_key, API_TABLE[api_key].max_version, timeout)
     try:
@@ -249,7 +249,7 @@ async def _send(channel: NodeChannel, api_key: int, request: "Message", timeout:
         raise NodeUnreachable(f"malformed response: {error}") from error
 
 
-def _envelope(ctx: RequestContext, request: "Message", version: int) -> "EnvelopeRequest":
+def _envelope(ctx: RequestContext, request: Message, version: int) -> EnvelopeRequest:
     from pykbroker.protocol.messages.envelope import EnvelopeRequest
 
     frame = bytearray()
@@ -258,7 +258,7 @@ def _envelope(ctx: RequestContext, request: "Message", version: int) -> "Envelop
     return EnvelopeRequest(bytes(frame), _principal(ctx.principal), _raw_address(ctx.client_host))
 
 
-def _inner_response(ctx: RequestContext, version: int, response: "EnvelopeResponse") -> "Message | None":
+def _inner_response(ctx: RequestContext, version: int, response: EnvelopeResponse) -> Message | None:
     """Unwraps the response. Returns None if the node is not the controller. Raises KafkaError, MalformedFrame."""
     if response.error_code == ErrorCode.NOT_CONTROLLER:
         return None

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 BROKER_WAIT, CONTROLLER_WAIT = 1.0, 2.0
 
 
-def first_holder(image: MetadataImage, quorum: "QuorumView | None") -> int | None:
+def first_holder(image: MetadataImage, quorum: QuorumView | None) -> int | None:
     """Returns the broker from which an internal topic has grown, unless its controllers keep it from running alone."""
     if has_several_voters(quorum):
         return None

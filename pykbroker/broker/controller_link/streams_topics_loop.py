@@ -29,14 +29,14 @@ _BROKER_DEFAULT: Final = -1
 
 class _QueuedCreation(NamedTuple):
     ctx: RequestContext
-    topics: "list[CreatableTopic]"
+    topics: list[CreatableTopic]
     remember_ms: int
 
 
 class StreamsTopicCreation:
     """Implements request.StreamsTopics. Creations are queued until `run()` is started in a nursery."""
 
-    def __init__(self, link: ControllerLink, clock: "Clock", timeout_ms: int) -> None:
+    def __init__(self, link: ControllerLink, clock: Clock, timeout_ms: int) -> None:
         self._link = link
         self._clock = clock
         self._timeout_ms = timeout_ms
@@ -45,7 +45,7 @@ class StreamsTopicCreation:
         # The channel needs no size limit, because a topic that is already in flight is not queued again.
         self._send, self._creations = trio.open_memory_channel[_QueuedCreation](inf)
 
-    def create(self, ctx: RequestContext, topics: "Mapping[str, ConfiguredInternalTopic]", remember_ms: int) -> None:
+    def create(self, ctx: RequestContext, topics: Mapping[str, ConfiguredInternalTopic], remember_ms: int) -> None:
         """Queues the topics for creation. Skips those in flight and those that failed in the last `remember_ms`."""
         failed = self.errors(topics)
         names = [name for name in topics if name not in self._in_flight and name not in failed]
@@ -88,14 +88,14 @@ class StreamsTopicCreation:
             del self._errors[min(self._errors, key=self._errors.__getitem__)]
 
 
-def _errors_by_topic(response: "CreateTopicsResponse") -> dict[str, str]:
+def _errors_by_topic(response: CreateTopicsResponse) -> dict[str, str]:
     rejected = [entry for entry in response.topics if entry.error_code]
     for entry in rejected:
         LOG.info("Internal topic not created: %s: %s", entry.name, entry.error_message)
     return {entry.name: entry.error_message or ErrorCode(entry.error_code).name for entry in rejected}
 
 
-def _creatable(topic: "ConfiguredInternalTopic") -> "CreatableTopic":
+def _creatable(topic: ConfiguredInternalTopic) -> CreatableTopic:
     from pykbroker.protocol.messages.create_topics import CreatableTopic, CreatableTopicConfig
 
     return CreatableTopic(

@@ -50,7 +50,7 @@ class BatchQueue(BrokerQueue[_Entry]):
             seen.add(entry.partition)
         return chosen, left
 
-    def request(self, entries: list[_Entry]) -> "tuple[int, int, Message]":
+    def request(self, entries: list[_Entry]) -> tuple[int, int, Message]:
         """Builds the Produce request. It has both topic ids and topic names, so it can be sent in any API version."""
         topics: dict[Uuid, TopicProduceData] = {}
         for entry in entries:
@@ -60,7 +60,7 @@ class BatchQueue(BrokerQueue[_Entry]):
         request = ProduceRequest(acks=ACKS_ALL, timeout_ms=TIMEOUT_MS, topic_data=list(topics.values()))
         return ApiKey.PRODUCE, ProduceRequest.MIN_VERSION, request
 
-    def answer(self, entries: list[_Entry], response: "Message") -> None:
+    def answer(self, entries: list[_Entry], response: Message) -> None:
         errors = {
             (topic.name or topic.topic_id, item.index): item.error_code
             for topic in cast(ProduceResponse, response).responses

@@ -25,8 +25,8 @@ class BrokerRequest(NamedTuple):
     broker_id: int
     api_key: int
     lowest: int
-    message: "Message"
-    on_response: "Callable[[Message], None]"
+    message: Message
+    on_response: Callable[[Message], None]
     on_failure: Callable[[KafkaError], None]
 
 
@@ -61,7 +61,7 @@ class BrokerQueue[E](ABC):
         api_key, lowest, message = self.request(entries)
         self._busy.add(broker_id)
 
-        def on_response(response: "Message") -> None:
+        def on_response(response: Message) -> None:
             self._busy.discard(broker_id)
             self.answer(entries, response)
             self.on_work()
@@ -80,11 +80,11 @@ class BrokerQueue[E](ABC):
         """Returns (entries for the next request, entries that must wait). Abandoned entries are dropped."""
 
     @abstractmethod
-    def request(self, entries: list[E]) -> "tuple[int, int, Message]":
+    def request(self, entries: list[E]) -> tuple[int, int, Message]:
         """Builds the request for `entries`. Returns (API key, lowest version, message)."""
 
     @abstractmethod
-    def answer(self, entries: list[E], response: "Message") -> None: ...
+    def answer(self, entries: list[E], response: Message) -> None: ...
 
     @abstractmethod
     def fail(self, entries: list[E], error: KafkaError) -> None: ...

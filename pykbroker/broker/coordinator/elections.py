@@ -37,7 +37,7 @@ class Elections:
         self._node_id = node_id
         self._is_imported = False
 
-    def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> "Steps":
+    def on_metadata_update(self, delta: MetadataDelta, image: MetadataImage) -> Steps:
         if delta.deleted_topics:
             yield from self._coordinator.on_topics_deleted((t.name, t.id) for t in delta.deleted_topics.values())
         if not self._concerns(delta, image):
@@ -57,7 +57,7 @@ class Elections:
                 self._coordinator.on_elected(key.partition, changes.leaders[key].leader_epoch)
                 yield None
 
-    def _concerns(self, delta: "MetadataDelta", image: "MetadataImage") -> bool:
+    def _concerns(self, delta: MetadataDelta, image: MetadataImage) -> bool:
         """Returns whether `delta` changes or deletes the coordinator's topic."""
         if any(topic.name == self._topic for topic in delta.deleted_topics.values()):
             return True

@@ -40,8 +40,8 @@ class OtherBrokers:
     def __init__(
         self,
         node_id: int,
-        where: "Callable[[int], Endpoint | None]",
-        connect: "Connect",
+        where: Callable[[int], Endpoint | None],
+        connect: Connect,
         timeout: float,
         nursery: trio.Nursery,
     ) -> None:
@@ -58,7 +58,7 @@ class OtherBrokers:
         self._batches: BatchQueue | None = None
 
     @property
-    def markers(self) -> "MarkerQueue":
+    def markers(self) -> MarkerQueue:
         if self._markers is None:
             from pykbroker.broker.coordinator.transaction.marker_queue import MarkerQueue
 
@@ -67,7 +67,7 @@ class OtherBrokers:
         return self._markers
 
     @property
-    def admissions(self) -> "AddPartitionsManager":
+    def admissions(self) -> AddPartitionsManager:
         if self._admissions is None:
             from pykbroker.broker.coordinator.transaction.add_partitions_manager import AddPartitionsManager
 
@@ -76,7 +76,7 @@ class OtherBrokers:
         return self._admissions
 
     @property
-    def share_states(self) -> "ShareStateQueue":
+    def share_states(self) -> ShareStateQueue:
         if self._share_states is None:
             from pykbroker.broker.coordinator.share.share_state_queue import ShareStateQueue
 
@@ -85,7 +85,7 @@ class OtherBrokers:
         return self._share_states
 
     @property
-    def latest_offsets(self) -> "LatestOffsets":
+    def latest_offsets(self) -> LatestOffsets:
         if self._latest_offsets is None:
             from pykbroker.broker.coordinator.group.share.partition_metadata_client import LatestOffsets
 
@@ -94,7 +94,7 @@ class OtherBrokers:
         return self._latest_offsets
 
     @property
-    def batches(self) -> "BatchQueue":
+    def batches(self) -> BatchQueue:
         if self._batches is None:
             from pykbroker.broker.coordinator.batch_queue import BatchQueue
 
@@ -107,7 +107,7 @@ class OtherBrokers:
         self._senders.append(sender)
         self._nursery.start_soon(sender.run, name=client_id)
 
-    def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> None:
+    def on_metadata_update(self, delta: MetadataDelta, image: MetadataImage) -> None:
         if "brokers" not in delta.changed_parts:
             return
         for broker_id, before in delta.base.brokers.items():
@@ -123,8 +123,8 @@ class QueueSender:
     def __init__(
         self,
         queue: BrokerQueue[Any],
-        where: "Callable[[int], Endpoint | None]",
-        connect: "Connect",
+        where: Callable[[int], Endpoint | None],
+        connect: Connect,
         client_id: NodeClientId,
         timeout: float,
     ) -> None:
@@ -181,7 +181,7 @@ class QueueSender:
         name = API_TABLE[request.api_key].name
         logger.info("%s got no response to %s from broker %d: %s", self._client_id, name, request.broker_id, why)
 
-    async def _send_request(self, request: BrokerRequest) -> "Message":
+    async def _send_request(self, request: BrokerRequest) -> Message:
         """Sends a request and returns the response. Raises NodeUnreachable, MalformedFrame, KafkaError.
 
         The KafkaError is UNSUPPORTED_VERSION.
@@ -197,7 +197,7 @@ class QueueSender:
             )
         return await channel.send(request.api_key, version, request.message, timeout=self._timeout)
 
-    def _channel(self, broker_id: int) -> "NodeChannel":
+    def _channel(self, broker_id: int) -> NodeChannel:
         """Returns the channel to a broker, creating it if needed. Raises NodeUnreachable."""
         endpoint = self._where(broker_id)
         if endpoint is None:

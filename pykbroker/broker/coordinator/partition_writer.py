@@ -23,7 +23,7 @@ class PartitionWriter(Protocol):
         listeners before it returns.
         """
 
-    def append_marker(self, tp: TopicPartition, marker: "Marker", leader_epoch: int) -> int:
+    def append_marker(self, tp: TopicPartition, marker: Marker, leader_epoch: int) -> int:
         """Appends a transaction marker and returns the offset after it. Raises KafkaError if the append fails.
 
         For a stale marker, the code is INVALID_PRODUCER_EPOCH or TRANSACTION_COORDINATOR_FENCED.

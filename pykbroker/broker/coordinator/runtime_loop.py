@@ -120,7 +120,7 @@ class CoordinatorRuntime[S: Shard]:
 
     def begin[T](
         self, partition: int, operation: Callable[[S], Outcome[T]]
-    ) -> "tuple[Outcome[T], Pending[None] | None]":
+    ) -> tuple[Outcome[T], Pending[None] | None]:
         """Runs an operation. Returns its outcome and a waiter for the commit, which is None if already committed.
 
         Raises KafkaError, which the caller must map to an error for clients.

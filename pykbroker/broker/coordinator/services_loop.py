@@ -36,10 +36,10 @@ class CoordinatorServices:
 
     def __init__(
         self,
-        broker: "Services",
-        config: "BrokerConfig",
+        broker: Services,
+        config: BrokerConfig,
         producer_ids: Callable[[], ProducerIds],
-        others: "Callable[[], OtherBrokers]",
+        others: Callable[[], OtherBrokers],
     ) -> None:
         """`config` is without dynamic configs. `others` returns the sender of requests to other brokers."""
         self._broker = broker
@@ -80,10 +80,10 @@ class CoordinatorServices:
         if not config.has_kafka_sessions:
             self.groups.on_heard = self._on_first_member
 
-    def _on_first_member(self, ctx: "RequestContext", group_id: str, member_id: str) -> None:
+    def _on_first_member(self, ctx: RequestContext, group_id: str, member_id: str) -> None:
         self._watcher().heard(ctx, group_id, member_id)
 
-    def _watcher(self) -> "EndedMembers":
+    def _watcher(self) -> EndedMembers:
         if self._ended_members is None:
             from pykbroker.broker.coordinator.group.ended_members.expiry_loop import EndedMembers
 
@@ -92,7 +92,7 @@ class CoordinatorServices:
             self._has_members.set()
         return self._ended_members
 
-    def _on_loaded(self, shard: "GroupShard") -> Outcome[None]:
+    def _on_loaded(self, shard: GroupShard) -> Outcome[None]:
         if any(group.members for group in shard.groups):
             self._loaded.append(shard)
             self._has_loaded.set()
@@ -129,7 +129,7 @@ class CoordinatorServices:
         partition = self._broker.image.topics.partition(*tp)
         return partition is not None and len(partition.replicas) > 1
 
-    def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> "Steps":
+    def on_metadata_update(self, delta: MetadataDelta, image: MetadataImage) -> Steps:
         is_fenced = not image.is_unfenced(self._broker.node_id)
         if self._is_starting is None:
             self._is_starting = is_fenced
@@ -179,7 +179,7 @@ def _import_watcher() -> None:
     import_module("pykbroker.broker.coordinator.group.ended_members.expiry_loop")
 
 
-def _is_alone(node_id: int, image: "MetadataImage") -> bool:
+def _is_alone(node_id: int, image: MetadataImage) -> bool:
     """Returns whether no other registered broker has a replica. A retired broker may stay registered without any."""
     others = image.brokers.keys() - {node_id}
     return not others or all(others.isdisjoint(partition.replicas) for _, _, partition in image.topics.partitions())

@@ -12,8 +12,8 @@ if TYPE_CHECKING:
 class CoordinatorRecord(NamedTuple):
     """A record of an internal topic. `version` is the value's schema version. A `value` of None is a tombstone."""
 
-    key: "Message"
-    value: "Message | None"
+    key: Message
+    value: Message | None
     version: int = 0
 
 
@@ -67,7 +67,7 @@ class Computation(NamedTuple):
     """
 
     compute: Callable[[], Any]
-    store: "Callable[[Any], Outcome[Any]]"
+    store: Callable[[Any], Outcome[Any]]
 
 
 class Outcome[T]:

@@ -20,7 +20,7 @@ class Timeline:
         self.committed = 0
         self._journal: deque[tuple[int, TimelineDict[Any, Any], Any]] = deque()
 
-    def note(self, table: "TimelineDict[Any, Any]", key: object) -> None:
+    def note(self, table: TimelineDict[Any, Any], key: object) -> None:
         self._journal.append((self.offset, table, key))
 
     def commit(self, offset: int) -> None:
@@ -52,7 +52,7 @@ class TimelineDict[K, V]:
     __slots__ = ("_now", "_older", "_timeline", "get")
 
     # Bound directly to dict.get for speed, because every request calls it several times.
-    get: "Callable[[K], V | None]"
+    get: Callable[[K], V | None]
 
     def __init__(self, timeline: Timeline) -> None:
         self._timeline = timeline

@@ -30,7 +30,7 @@ class Dispatcher:
         served: Mapping[ApiKey, str] = SERVED,
         unstable: bool = False,
         package: str = "broker",
-        release: "Release | None" = None,
+        release: Release | None = None,
     ) -> None:
         self.broker = broker
         self.logins: Mapping[str, SaslListener] = {}
@@ -52,11 +52,11 @@ class Dispatcher:
         self.history_room = Room()
 
     @property
-    def quotas(self) -> "QuotaManagers | None":
+    def quotas(self) -> QuotaManagers | None:
         """The quotas of clients, or None while there are none."""
         return self._quotas
 
-    def enforce(self, quotas: "QuotaManagers | None") -> None:
+    def enforce(self, quotas: QuotaManagers | None) -> None:
         self._quotas = quotas
         self.has_detour = quotas is not None or self.intercept is not None
 

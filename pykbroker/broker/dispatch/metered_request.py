@@ -76,7 +76,7 @@ class MeteredRequest:
         version: int,
         usage: Usage,
         produced: int,
-        response: "Answer | Later",
+        response: Answer | Later,
     ) -> None:
         self._session = session
         self._api = api

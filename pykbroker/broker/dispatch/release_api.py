@@ -67,7 +67,7 @@ class ReleaseApi(ServedApi):
         return handler(broker, ctx, *request)
 
     def _update_features(
-        self, handler: Handler, broker: Services, ctx: RequestContext, request: "UpdateFeaturesRequest"
+        self, handler: Handler, broker: Services, ctx: RequestContext, request: UpdateFeaturesRequest
     ) -> Any:
         for update in request.feature_updates:
             if update.max_version_level > self._release.features.get(update.feature, 0):
@@ -81,7 +81,7 @@ def _is_exempt(ctx: RequestContext) -> bool:
     return is_removal or ctx.principal == NODE or _FOLLOWER.fullmatch(ctx.client_id or "") is not None
 
 
-def _as_release(response: "ApiVersionsResponse", release: Release) -> "ApiVersionsResponse":
+def _as_release(response: ApiVersionsResponse, release: Release) -> ApiVersionsResponse:
     """Changes the response to the release's API versions and features."""
     for api in response.api_keys:
         api.min_version = min(api.min_version, release.lowest_version(api.api_key))

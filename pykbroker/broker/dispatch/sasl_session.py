@@ -62,13 +62,13 @@ class SaslSession(Session):
                 f"the client's authentication request has {size} bytes, more than sasl.server.max.receive.size={limit}"
             )
 
-    def begin(self, frame: memoryview, received_at: float, usage: "Usage | None" = None) -> "Answer | Later":
+    def begin(self, frame: memoryview, received_at: float, usage: Usage | None = None) -> Answer | Later:
         # Fast check for a non-SASL request: the SASL API keys are below 256, so their first byte is 0.
         if received_at < self._ends and len(frame) > 1 and (frame[0] or frame[1] not in _LOGIN):
             return super().begin(frame, received_at, usage)
         return self._log_in(frame, received_at)
 
-    def _log_in(self, frame: memoryview, now: float) -> "Answer | Later":
+    def _log_in(self, frame: memoryview, now: float) -> Answer | Later:
         login = self._login
         self.check_size(len(frame))
         if login.step is Step.RAW_TOKENS:

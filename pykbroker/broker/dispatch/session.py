@@ -72,11 +72,11 @@ Intercept = Callable[["Session", memoryview, float], Answer | Later]
 class RequestTap(Protocol):
     """The methods that the dispatcher calls on the tap (capture.tap.Tap), the object that records requests."""
 
-    def sample(self, session: "Session", frame: memoryview, received_at: float, serve: Serve) -> Answer | Later: ...
-    def watch(self, session: "Session", frame: memoryview, received_at: float, serve: Serve) -> Answer | Later: ...
-    def closed(self, session: "Session") -> None: ...
+    def sample(self, session: Session, frame: memoryview, received_at: float, serve: Serve) -> Answer | Later: ...
+    def watch(self, session: Session, frame: memoryview, received_at: float, serve: Serve) -> Answer | Later: ...
+    def closed(self, session: Session) -> None: ...
     async def review(
-        self, session: "Session", frame: memoryview, received_at: float, response: Answer
+        self, session: Session, frame: memoryview, received_at: float, response: Answer
     ) -> tuple[Answer, float]: ...
 
 
@@ -92,7 +92,7 @@ class SessionHost(Protocol):
     history_room: Room
 
     @property
-    def quotas(self) -> "QuotaManagers | None": ...
+    def quotas(self) -> QuotaManagers | None: ...
 
 
 class Session:
@@ -206,7 +206,7 @@ class Session:
         if size > MAX_CONTROL_REQUEST_BYTES and key not in _CARRIES_RECORDS:
             raise MalformedFrame(f"{api.name} request of {size} bytes exceeds the limit of {MAX_CONTROL_REQUEST_BYTES}")
 
-    def begin(self, frame: memoryview, received_at: float, usage: "Usage | None" = None) -> "Answer | Later":
+    def begin(self, frame: memoryview, received_at: float, usage: Usage | None = None) -> Answer | Later:
         """Starts a request. Returns the response frame, None for no response, or a `Later` if the response must wait.
 
         The caller must always await finish() of a `Later` next. On MalformedFrame, it must close the connection.

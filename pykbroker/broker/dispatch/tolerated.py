@@ -25,7 +25,7 @@ _KINDS: Final[dict[int, str]] = {
     ConfigResourceType.BROKER: "broker",
     ConfigResourceType.GROUP: "group",
 }
-_LATER_OPERATIONS: Final[dict[int, "Behaviour"]] = {
+_LATER_OPERATIONS: Final[dict[int, Behaviour]] = {
     AclOperation.CREATE_TOKENS: "no_token_acls",
     AclOperation.DESCRIBE_TOKENS: "no_token_acls",
     AclOperation.TWO_PHASE_COMMIT: "no_two_phase_acls",
@@ -116,7 +116,7 @@ async def search_and_handle(
     return await eventually(handler(broker, ctx, request))
 
 
-def note_old_fetch(release: Release, broker: Services, partitions: Iterable["PartitionKey"]) -> None:
+def note_old_fetch(release: Release, broker: Services, partitions: Iterable[PartitionKey]) -> None:
     """Records the zstd topics among the partitions of a Fetch v4 to v9."""
     if "zstd_needs_fetch_10" not in release.behaviours:
         return

@@ -34,7 +34,7 @@ class Guarded(Protocol):
     """A broker or a controller, as far as authorization checks use it."""
 
     @property
-    def authorizer(self) -> "StandardAuthorizer | None": ...
+    def authorizer(self) -> StandardAuthorizer | None: ...
 
 
 def may(
@@ -104,7 +104,7 @@ def require_cluster(node: Guarded, ctx: RequestContext, operation: AclOperation)
         raise refusal(ResourceType.CLUSTER)
 
 
-def require_acls(node: Guarded, ctx: RequestContext, operation: AclOperation) -> "StandardAuthorizer":
+def require_acls(node: Guarded, ctx: RequestContext, operation: AclOperation) -> StandardAuthorizer:
     """Authorizes a request that reads or changes ACLs. Raises KafkaError, also if no authorizer is configured."""
     require_cluster(node, ctx, operation)
     if node.authorizer is None or not node.authorizer.is_configured:

@@ -12,7 +12,7 @@ MAX_MESSAGE_LENGTH = 8191  # A protocol string holds 32,767 bytes, and a charact
 UNEXPECTED = "The server experienced an unexpected error when processing the request."
 
 
-def error_response(response_class: "type[Message]", request: Any, error: KafkaError, version: int) -> "Message":
+def error_response(response_class: type[Message], request: Any, error: KafkaError, version: int) -> Message:
     """Returns a response with the top-level error_code and error_message set.
 
     Raises MalformedFrame if the response has no error_code. Closing the connection is better than a false success.

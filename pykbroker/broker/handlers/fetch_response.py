@@ -183,7 +183,7 @@ class FetchResponder:
             return None, NO_SESSION if session is None else session.id, 0
         return None
 
-    def _is_throttled(self, usage: "Usage", fetched: list[FetchedPartition]) -> bool:
+    def _is_throttled(self, usage: Usage, fetched: list[FetchedPartition]) -> bool:
         """Returns whether the client is over its fetch quota. It then gets an empty response."""
         if self.query.replica_id >= 0:
             return False

@@ -124,7 +124,7 @@ def with_entries[T](message: T, **entries: list[Any]) -> T:
     return changed
 
 
-async def require_one_batch(broker: "Services", group_id: str, pieces: "Sequence[AnyCommit]") -> None:
+async def require_one_batch(broker: Services, group_id: str, pieces: Sequence[AnyCommit]) -> None:
     """Rejects an offset commit that exceeds one batch of __consumer_offsets, before it is encoded in one pass.
 
     Raises KafkaError, also if the coordinator is not ready. Map its code with client_error().

@@ -25,7 +25,7 @@ class Mutations:
 
     __slots__ = ("_controller", "_ctx", "_quota")
 
-    def __init__(self, controller: "Controller", ctx: RequestContext, strict_since: int) -> None:
+    def __init__(self, controller: Controller, ctx: RequestContext, strict_since: int) -> None:
         self._controller = controller
         self._ctx = ctx
         self._quota: ControllerMutationQuota | None = None

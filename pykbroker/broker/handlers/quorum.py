@@ -20,13 +20,13 @@ if TYPE_CHECKING:
 MAX_LISTENERS = 100
 
 
-def quorum_requests(controller: "Controller", ctx: RequestContext) -> QuorumRequests:
+def quorum_requests(controller: Controller, ctx: RequestContext) -> QuorumRequests:
     state = controller.leader_state
     leader = partial(state.leader, ctx.listener_name, (ctx.local_host, ctx.local_port))
     return QuorumRequests(state, controller.voter, leader, ctx.api_version, controller.clock.monotonic())
 
 
-def check_is_leader(controller: "Controller", cluster_id: str | None, epoch: int | None = None) -> None:
+def check_is_leader(controller: Controller, cluster_id: str | None, epoch: int | None = None) -> None:
     """Raises KafkaError unless this node leads the named cluster in `epoch` (default: its current epoch)."""
     state = controller.leader_state
     if not state.is_this_cluster(cluster_id):
@@ -46,7 +46,7 @@ def voter_of(action: str, voter_id: int, directory_id: Uuid, listeners: Iterable
     return VoterNode(voter_id, Uuid(directory_id), tuple(Listener(each.name, each.host, each.port) for each in given))
 
 
-def check_is_dynamic(controller: "Controller", action: str) -> None:
+def check_is_dynamic(controller: Controller, action: str) -> None:
     if not (level := controller.leader_state.log.quorum.kraft_version):
         raise KafkaError(
             ErrorCode.UNSUPPORTED_VERSION,
@@ -54,7 +54,7 @@ def check_is_dynamic(controller: "Controller", action: str) -> None:
         )
 
 
-def check_has_listener(controller: "Controller", voter: VoterNode) -> None:
+def check_has_listener(controller: Controller, voter: VoterNode) -> None:
     """Raises KafkaError(INVALID_REQUEST) if the voter lacks the listener on which voters reach each other."""
     listener = next(iter(controller.config.controller_listener_names), "").upper()
     if voter.address(listener) is None:
@@ -63,7 +63,7 @@ def check_has_listener(controller: "Controller", voter: VoterNode) -> None:
         )
 
 
-def voter_changes(controller: "Controller") -> VoterChanges:
+def voter_changes(controller: Controller) -> VoterChanges:
     """Returns the voter changes of the leader. For the only voter, they serve to reject a removal or an update."""
     if controller.voter is None:
         return VoterChanges(controller.leader_state, controller.local_voter, 0)

@@ -14,7 +14,7 @@ class _Result(Protocol):
     error_code: int
 
 
-def require_time(timeout_ms: int, release: "Release | None" = None) -> None:
+def require_time(timeout_ms: int, release: Release | None = None) -> None:
     """Raises KafkaError(REQUEST_TIMED_OUT) if the timeout is not positive, as Kafka's KafkaEventQueue does.
 
     With ZooKeeper, such a timeout only means that the client does not wait for the change.

@@ -157,7 +157,7 @@ def sync_directory(files: Files, directory: str) -> None:
 class RunningFlush:
     """A flush that is running in a thread (see flush_loop). If it fails, every waiter gets its error."""
 
-    def __init__(self, ended: "trio.Event") -> None:
+    def __init__(self, ended: trio.Event) -> None:
         self.ended = ended
         self.error: BaseException | None = None
 

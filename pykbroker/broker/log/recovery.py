@@ -332,7 +332,7 @@ class Recovery:
             segment.offset_index.mark_unsynced()
         return is_last
 
-    def _resume(self, segment: LogSegment, recovery_point: int) -> "ResumePoint | None":
+    def _resume(self, segment: LogSegment, recovery_point: int) -> ResumePoint | None:
         """Restores the indexes and the producer state of the segment's last resume point, if it has one."""
         producers, offset = self._producers, recovery_point
         if self.has_producers:

@@ -332,7 +332,7 @@ def target_codec(config: LogConfig, source: int) -> int:
 
 def check_keys_and_timestamps(
     header: BatchHeader,
-    seen: "Iterable[ScannedRecord]",
+    seen: Iterable[ScannedRecord],
     topic_partition: TopicPartition,
     config: LogConfig,
     now_ms: int,

@@ -81,7 +81,7 @@ class MetadataDelta:
         """Whether a metadata transaction is open. No image can be built until it ends."""
         return self._before_transaction is not None
 
-    def replay(self, record: "Message") -> None:
+    def replay(self, record: Message) -> None:
         """Applies one record to the delta. Raises ReplayError."""
         method = self._REPLAY.get(type(record).__name__)
         if method is None:
@@ -380,7 +380,7 @@ class MetadataDelta:
     def mark_all_parts_changed(self) -> None:
         self.changed_parts.update((*self._parts, "producer_ids"))
 
-    _REPLAY: ClassVar[dict[str, Callable[["MetadataDelta", Any], None]]] = {
+    _REPLAY: ClassVar[dict[str, Callable[[MetadataDelta, Any], None]]] = {
         "RegisterBrokerRecord": _register_broker,
         "UnregisterBrokerRecord": _unregister_broker,
         "TopicRecord": _topic,

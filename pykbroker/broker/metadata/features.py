@@ -118,13 +118,13 @@ def list_offsets_request_version(metadata_version: int) -> int:
     return _at(metadata_version).list_offset_request_version
 
 
-def record_version(record: "Message", metadata_version: int) -> int:
+def record_version(record: Message, metadata_version: int) -> int:
     """Returns the version in which Kafka writes this record at this metadata.version."""
     rule = _RULES.get(type(record).__name__)
     return rule(record, _at(metadata_version)) if rule else 0
 
 
-def _registration_change(record: "Message", _level: MetadataVersion) -> int:
+def _registration_change(record: Message, _level: MetadataVersion) -> int:
     """Returns the lowest record version that can carry the fields that are set."""
     if getattr(record, "cordoned_log_dirs", None) is not None:
         return 3
@@ -133,7 +133,7 @@ def _registration_change(record: "Message", _level: MetadataVersion) -> int:
     return 1 if getattr(record, "in_controlled_shutdown", 0) else 0
 
 
-_RULES: "dict[str, Callable[[Message, MetadataVersion], int]]" = {
+_RULES: dict[str, Callable[[Message, MetadataVersion], int]] = {
     "PartitionRecord": lambda _record, level: level.partition_record_version,
     "PartitionChangeRecord": lambda _record, level: level.partition_change_record_version,
     "RegisterBrokerRecord": lambda _record, level: level.register_broker_record_version,

@@ -189,7 +189,7 @@ class MetadataImage(NamedTuple):
     delegation_tokens: Mapping[str, DelegationTokenImage]
 
     @classmethod
-    def empty(cls, cluster_id: str = "") -> "MetadataImage":
+    def empty(cls, cluster_id: str = "") -> MetadataImage:
         """The image before the first record."""
         return cls(
             cluster_id=cluster_id,

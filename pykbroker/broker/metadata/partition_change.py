@@ -14,7 +14,7 @@ NO_LEADER_CHANGE = -2
 NO_RECOVERY_CHANGE = -1
 
 
-def partition_from(record: "PartitionRecord") -> PartitionImage:
+def partition_from(record: PartitionRecord) -> PartitionImage:
     """Raises ValueError when directories and replicas differ in number."""
     return PartitionImage(
         replicas=tuple(record.replicas),
@@ -31,7 +31,7 @@ def partition_from(record: "PartitionRecord") -> PartitionImage:
     )
 
 
-def merge(partition: PartitionImage, change: "PartitionChangeRecord") -> PartitionImage:
+def merge(partition: PartitionImage, change: PartitionChangeRecord) -> PartitionImage:
     """Returns the partition after `change`, with the partition epoch bumped.
 
     The leader epoch is bumped if the change names a leader, even if that is the current leader.

@@ -29,7 +29,7 @@ class _WireFeature(Protocol):
     max_supported_version: int
 
 
-def broker_from(record: "RegisterBrokerRecord") -> BrokerRegistration:
+def broker_from(record: RegisterBrokerRecord) -> BrokerRegistration:
     cordoned = record.cordoned_log_dirs
     return BrokerRegistration(
         id=record.broker_id,
@@ -46,7 +46,7 @@ def broker_from(record: "RegisterBrokerRecord") -> BrokerRegistration:
     )
 
 
-def controller_from(record: "RegisterControllerRecord") -> ControllerRegistration:
+def controller_from(record: RegisterControllerRecord) -> ControllerRegistration:
     return ControllerRegistration(
         id=record.controller_id,
         incarnation_id=record.incarnation_id,
@@ -56,7 +56,7 @@ def controller_from(record: "RegisterControllerRecord") -> ControllerRegistratio
     )
 
 
-def change(broker: BrokerRegistration, record: "BrokerRegistrationChangeRecord") -> BrokerRegistration:
+def change(broker: BrokerRegistration, record: BrokerRegistrationChangeRecord) -> BrokerRegistration:
     """Returns the registration after the change. Raises ValueError for a value that Kafka does not define."""
     if record.fenced not in (-1, 0, 1):
         raise ValueError(f"unknown value for fenced: {record.fenced}")
@@ -71,7 +71,7 @@ def change(broker: BrokerRegistration, record: "BrokerRegistrationChangeRecord")
     )
 
 
-def has_online_directory(broker: BrokerRegistration, partition: "PartitionImage") -> bool:
+def has_online_directory(broker: BrokerRegistration, partition: PartitionImage) -> bool:
     """Returns whether the broker's replica is in one of its online directories (DirectoryId.isOnline)."""
     directory = partition.directory(broker.id)
     if directory in (DIRECTORY_UNASSIGNED, DIRECTORY_MIGRATING):

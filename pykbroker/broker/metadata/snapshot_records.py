@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from pykbroker.protocol.persisted.metadata.partition_record import PartitionRecord
 
 
-def image_to_records(image: MetadataImage) -> "Iterator[Message]":
+def image_to_records(image: MetadataImage) -> Iterator[Message]:
     """Yields the records in Kafka's order: features, brokers, controllers, topics, configs, …, security."""
     yield from _features(image)
     for broker in image.brokers.values():
@@ -47,7 +47,7 @@ def image_to_records(image: MetadataImage) -> "Iterator[Message]":
 
 def partition_to_record(
     partition: PartitionImage, topic_id: Uuid, index: int, metadata_version: int
-) -> "PartitionRecord":
+) -> PartitionRecord:
     from pykbroker.protocol.persisted.metadata.partition_record import PartitionRecord
 
     record = PartitionRecord(
@@ -71,7 +71,7 @@ def partition_to_record(
     return record
 
 
-def _features(image: MetadataImage) -> "Iterator[Message]":
+def _features(image: MetadataImage) -> Iterator[Message]:
     from pykbroker.protocol.persisted.metadata.feature_level_record import FeatureLevelRecord
 
     finalized = image.features.finalized
@@ -79,7 +79,7 @@ def _features(image: MetadataImage) -> "Iterator[Message]":
         yield FeatureLevelRecord(name=name, feature_level=finalized[name])
 
 
-def _broker(broker: BrokerRegistration, metadata_version: int) -> "Message":
+def _broker(broker: BrokerRegistration, metadata_version: int) -> Message:
     from pykbroker.protocol.persisted.metadata.register_broker_record import (
         BrokerEndpoint,
         BrokerFeature,
@@ -115,7 +115,7 @@ def _broker(broker: BrokerRegistration, metadata_version: int) -> "Message":
     return record
 
 
-def _controller(controller: ControllerRegistration) -> "Message":
+def _controller(controller: ControllerRegistration) -> Message:
     from pykbroker.protocol.persisted.metadata.register_controller_record import (
         ControllerEndpoint,
         ControllerFeature,
@@ -142,7 +142,7 @@ def _controller(controller: ControllerRegistration) -> "Message":
     )
 
 
-def _topic(topic: TopicImage, metadata_version: int) -> "Iterator[Message]":
+def _topic(topic: TopicImage, metadata_version: int) -> Iterator[Message]:
     from pykbroker.protocol.persisted.metadata.topic_record import TopicRecord
 
     yield TopicRecord(name=topic.name, topic_id=topic.id)
@@ -150,7 +150,7 @@ def _topic(topic: TopicImage, metadata_version: int) -> "Iterator[Message]":
         yield partition_to_record(partition, topic.id, index, metadata_version)
 
 
-def _configs(image: MetadataImage) -> "Iterator[Message]":
+def _configs(image: MetadataImage) -> Iterator[Message]:
     from pykbroker.protocol.persisted.metadata.config_record import ConfigRecord
 
     for (resource_type, resource), overrides in image.configs.resources.items():
@@ -158,7 +158,7 @@ def _configs(image: MetadataImage) -> "Iterator[Message]":
             yield ConfigRecord(resource_type=resource_type, resource_name=resource, name=name, value=value)
 
 
-def _client_quotas(image: MetadataImage) -> "Iterator[Message]":
+def _client_quotas(image: MetadataImage) -> Iterator[Message]:
     from pykbroker.protocol.persisted.metadata.client_quota_record import ClientQuotaRecord, EntityData
 
     for entity, quotas in image.client_quotas.items():
@@ -167,7 +167,7 @@ def _client_quotas(image: MetadataImage) -> "Iterator[Message]":
             yield ClientQuotaRecord(entity=parts, key=key, value=value, remove=False)
 
 
-def _producer_ids(image: MetadataImage) -> "Iterator[Message]":
+def _producer_ids(image: MetadataImage) -> Iterator[Message]:
     from pykbroker.protocol.persisted.metadata.producer_ids_record import ProducerIdsRecord
 
     next_producer_id = image.producer_ids.next_producer_id
@@ -175,7 +175,7 @@ def _producer_ids(image: MetadataImage) -> "Iterator[Message]":
         yield ProducerIdsRecord(broker_id=-1, broker_epoch=-1, next_producer_id=next_producer_id)
 
 
-def _acls(image: MetadataImage) -> "Iterator[Message]":
+def _acls(image: MetadataImage) -> Iterator[Message]:
     from pykbroker.protocol.persisted.metadata.access_control_entry_record import AccessControlEntryRecord
 
     for acl_id, acl in image.acls.items():
@@ -191,7 +191,7 @@ def _acls(image: MetadataImage) -> "Iterator[Message]":
         )
 
 
-def _scram(image: MetadataImage) -> "Iterator[Message]":
+def _scram(image: MetadataImage) -> Iterator[Message]:
     from pykbroker.protocol.persisted.metadata.user_scram_credential_record import UserScramCredentialRecord
 
     for (mechanism, user), credential in image.scram.items():
@@ -205,7 +205,7 @@ def _scram(image: MetadataImage) -> "Iterator[Message]":
         )
 
 
-def _delegation_tokens(image: MetadataImage) -> "Iterator[Message]":
+def _delegation_tokens(image: MetadataImage) -> Iterator[Message]:
     from pykbroker.protocol.persisted.metadata.delegation_token_record import DelegationTokenRecord
 
     for token in image.delegation_tokens.values():

@@ -54,7 +54,7 @@ class BindError(OSError):
     def __str__(self) -> str:
         return str(self.strerror)
 
-    def for_option(self, option: str) -> "BindError":
+    def for_option(self, option: str) -> BindError:
         """Returns the same error, whose only advice is to change `option`."""
         return BindError(self.errno, self.cause, f"choose another {option}", self.port, option)
 

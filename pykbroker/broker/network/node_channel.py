@@ -281,7 +281,7 @@ class SocketChannel:
             transport.close()
 
 
-def connector(config: "BrokerConfig", security: NodeSecurity | None = None) -> "Connect":
+def connector(config: BrokerConfig, security: NodeSecurity | None = None) -> Connect:
     """Returns a channel factory for this config. Pass `security` if the TLS or SASL settings can change later."""
     first, timeouts = config.socket_connection_setup_timeout_ms, config.socket_connection_setup_timeout_max_ms
     return partial(

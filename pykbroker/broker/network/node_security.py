@@ -34,7 +34,7 @@ class Login(NamedTuple):
     mechanism: str | None
     config: ListenerConfig
 
-    def steps(self) -> "Steps":
+    def steps(self) -> Steps:
         """Starts the SASL exchange for one connection. Raises AuthenticationFailed."""
         from pykbroker.broker.security.sasl.client import log_in
         from pykbroker.broker.security.sasl.listener import login_module
@@ -51,11 +51,11 @@ class Login(NamedTuple):
 class NodeSecurity:
     """The client-side security settings of each listener, created on first use."""
 
-    def __init__(self, config: "BrokerConfig") -> None:
+    def __init__(self, config: BrokerConfig) -> None:
         self._config = config
         self._logins: dict[str, Login | None] = {}
 
-    def update(self, config: "BrokerConfig") -> None:
+    def update(self, config: BrokerConfig) -> None:
         """Reloads the settings and key files for new connections. Keeps the old ones if the new ones are invalid."""
         self._config = config
         for listener, login in self._logins.items():

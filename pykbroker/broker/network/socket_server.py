@@ -43,7 +43,7 @@ class BoundListener:
 
     __slots__ = ("_config", "_tls", "endpoint", "sockets")
 
-    def __init__(self, endpoint: "Endpoint", config: "BrokerConfig", *, may_have_stored_keys: bool = False) -> None:
+    def __init__(self, endpoint: Endpoint, config: BrokerConfig, *, may_have_stored_keys: bool = False) -> None:
         """With `may_have_stored_keys`, unusable TLS settings are not an error until load_stored_keys()."""
         self._config = config
         self._tls: SslFactory | ConfigError | None
@@ -57,13 +57,13 @@ class BoundListener:
         self.endpoint = endpoint._replace(port=self.sockets[0].getsockname()[1])
 
     @property
-    def ssl_factory(self) -> "SslFactory | None":
+    def ssl_factory(self) -> SslFactory | None:
         """The listener's keys, or None if it does not use TLS. Raises ConfigError if they are unusable."""
         if isinstance(self._tls, ConfigError):
             raise self._tls
         return self._tls
 
-    def load_stored_keys(self, config: "BrokerConfig") -> bool:
+    def load_stored_keys(self, config: BrokerConfig) -> bool:
         """Applies the TLS settings that were changed dynamically before this start. Raises ConfigError.
 
         Returns False if they are unusable, but those of the config file work.
@@ -111,10 +111,10 @@ class SocketServer:
     def __init__(
         self,
         bound: Sequence[BoundListener],
-        config: "BrokerConfig",
-        clock: "Clock",
+        config: BrokerConfig,
+        clock: Clock,
         open_session: OpenSession,
-        client_quotas: "Callable[[], Mapping[QuotaEntity, Mapping[str, float]]]" = dict,
+        client_quotas: Callable[[], Mapping[QuotaEntity, Mapping[str, float]]] = dict,
     ) -> None:
         """`client_quotas` returns the cluster's current quotas."""
         limit = config.queued_max_request_bytes
@@ -144,7 +144,7 @@ class SocketServer:
         """Returns the number of open connections of each listener."""
         return {listener.name: listener.own_limits.count for listener in self._listeners}
 
-    def update(self, config: "BrokerConfig") -> None:
+    def update(self, config: BrokerConfig) -> None:
         """Applies changed connection limits and TLS settings. Limits with host names apply after the DNS lookup."""
         self._config = config
         self._limit_listeners(config)
@@ -154,7 +154,7 @@ class SocketServer:
         else:
             self._limits.change(*_limits(config, by_address(config.max_connections_per_ip_overrides)))
 
-    def _limit_listeners(self, config: "BrokerConfig") -> None:
+    def _limit_listeners(self, config: BrokerConfig) -> None:
         """Applies the per-listener connection limits, which apply in addition to the broker-wide ones."""
         for listener in self._listeners:
             prefix = f"listener.name.{listener.name.lower()}."
@@ -164,12 +164,12 @@ class SocketServer:
             )
             listener.own_limits.change(total, UNLIMITED, {}, rate)
 
-    def check(self, config: "BrokerConfig") -> None:
+    def check(self, config: BrokerConfig) -> None:
         """Raises ConfigError if update() could not apply the TLS settings of `config`."""
         for name, factory in self._ssl_factories.items():
             factory.check(ListenerConfig(config, name))
 
-    def read_stores_again(self, config: "BrokerConfig") -> None:
+    def read_stores_again(self, config: BrokerConfig) -> None:
         """Reloads keystores and truststores whose settings or files changed. Open connections are not affected."""
         for name, factory in self._ssl_factories.items():
             try:
@@ -177,13 +177,13 @@ class SocketServer:
             except ConfigError as error:
                 LOG.error("Listener %s keeps its previous key and certificates: %s", name, error)
 
-    async def _look_up(self, config: "BrokerConfig") -> None:
+    async def _look_up(self, config: BrokerConfig) -> None:
         overrides = await trio.to_thread.run_sync(self._overrides, config)
         if overrides is not None and config is self._config:
             self._limits.change(*_limits(config, overrides))
 
     @staticmethod
-    def _overrides(config: "BrokerConfig") -> dict[str, int] | None:
+    def _overrides(config: BrokerConfig) -> dict[str, int] | None:
         """Resolves the per-IP overrides. Logs an error and returns None if a host name does not resolve."""
         try:
             return by_address(config.max_connections_per_ip_overrides)
@@ -272,7 +272,7 @@ def _with_listener_host(address: Address, bound: BoundListener) -> Address:
     return address if bound.ssl_factory is None or host in WILDCARDS else address._replace(local_host=host)
 
 
-def _ssl_factory(endpoint: "Endpoint", config: "BrokerConfig") -> "SslFactory | None":
+def _ssl_factory(endpoint: Endpoint, config: BrokerConfig) -> SslFactory | None:
     """Returns the listener's SslFactory, or None if it does not use TLS. Raises ConfigError."""
     if endpoint.security_protocol not in TLS_PROTOCOLS:
         return None
@@ -282,14 +282,14 @@ def _ssl_factory(endpoint: "Endpoint", config: "BrokerConfig") -> "SslFactory | 
     return SslFactory(ListenerConfig(config, endpoint.listener), endpoint.security_protocol, checks_peers=checks_peers)
 
 
-def _open_tls(factory: "SslFactory") -> Callable[[socket.socket], Transport]:
+def _open_tls(factory: SslFactory) -> Callable[[socket.socket], Transport]:
     from pykbroker.broker.network.tls_transport import TlsTransport, TlsWork
 
     work = TlsWork()
     return lambda client: TlsTransport(client, factory.context, factory.principal, work=work)
 
 
-def _size_buffers(listening: "Sequence[socket.socket]", config: "BrokerConfig") -> None:
+def _size_buffers(listening: Sequence[socket.socket], config: BrokerConfig) -> None:
     """Sets the buffer sizes of the listening sockets, which accepted connections inherit.
 
     A size equal to Kafka's default counts as unset, because nearly every server.properties contains it. The kernel then
@@ -315,7 +315,7 @@ def _size_buffer(sock: socket.socket, option: int, size: int) -> None:
             return
 
 
-def _limits(config: "BrokerConfig", overrides: dict[str, int]) -> tuple[int, int, dict[str, int], int]:
+def _limits(config: BrokerConfig, overrides: dict[str, int]) -> tuple[int, int, dict[str, int], int]:
     return (
         config.max_connections,
         config.max_connections_per_ip,

@@ -58,7 +58,7 @@ class ConnectionSlot(Account):
         self.is_queued = False
         self.was_called = False  # input arrived while the connection's task was awake
 
-    def wake(self, result: "outcome.Outcome[None]") -> None:
+    def wake(self, result: outcome.Outcome[None]) -> None:
         task, self.task = self.task, None
         if task is not None:  # The task is None if the connection was closed while the loop served another connection.
             trio.lowlevel.reschedule(task, result)
@@ -69,7 +69,7 @@ class ConnectionSlot(Account):
         return trio.lowlevel.Abort.SUCCEEDED
 
 
-def make_turn_loop(clock: Clock) -> "TurnLoop | None":
+def make_turn_loop(clock: Clock) -> TurnLoop | None:
     """Returns a new TurnLoop, or None if the system has no epoll."""
     epoll = open_epoll()
     return None if epoll is None else TurnLoop(clock, epoll)
@@ -80,7 +80,7 @@ class TurnLoop:
 
     __slots__ = ("_clock", "_epoll", "_is_asleep", "_offered", "_slots", "_turns")
 
-    def __init__(self, clock: Clock, epoll: "Epoll") -> None:
+    def __init__(self, clock: Clock, epoll: Epoll) -> None:
         self._clock = clock
         self._epoll = epoll
         self._slots: dict[int, ConnectionSlot] = {}

@@ -79,7 +79,7 @@ class AdvanceableClock(trio.abc.Clock):
 class ProcessClock(AdvanceableClock):
     """Advances SystemClock and the event loop's clock. Used for a broker that was not started by the test kit."""
 
-    def __init__(self, loop: "LoopClock") -> None:
+    def __init__(self, loop: LoopClock) -> None:
         super().__init__()
         self._loop = loop
 

@@ -81,10 +81,10 @@ class Broker:
 
     def __init__(
         self,
-        config: "BrokerConfig",
+        config: BrokerConfig,
         clock: Clock | None = None,
-        connect: "Connect | None" = None,
-        files: "Files | None" = None,
+        connect: Connect | None = None,
+        files: Files | None = None,
         *,
         starts_with_all_brokers: bool = False,
         is_checked: bool = False,
@@ -152,11 +152,11 @@ class Broker:
     # The interface for request handlers (services.Services)
 
     @property
-    def config(self) -> "BrokerConfig":
+    def config(self) -> BrokerConfig:
         return self.dynamic_config.current
 
     @property
-    def image(self) -> "MetadataImage":
+    def image(self) -> MetadataImage:
         return self._shared.publisher.image
 
     @property
@@ -168,55 +168,55 @@ class Broker:
         return restore.time_ms if restore else None
 
     @property
-    def controller(self) -> "ControllerLink":
+    def controller(self) -> ControllerLink:
         return self._source.link
 
     @property
-    def connect(self) -> "Connect":
+    def connect(self) -> Connect:
         return self._shared.connect
 
-    def endpoint_for(self, ctx: "RequestContext", node_id: int) -> tuple[str, int]:
+    def endpoint_for(self, ctx: RequestContext, node_id: int) -> tuple[str, int]:
         return self._endpoints.for_client(ctx, node_id, self.image.brokers.get(node_id), self._on_demand.has_peers)
 
     # Components that are created on first use, so that the broker starts faster
 
     @cached_property
-    def groups(self) -> "GroupCoordinatorService":
+    def groups(self) -> GroupCoordinatorService:
         return self._on_demand.coordinators.services.groups
 
     @cached_property
-    def transactions(self) -> "TransactionCoordinatorService":
+    def transactions(self) -> TransactionCoordinatorService:
         return self._on_demand.coordinators.services.transactions
 
     @cached_property
-    def fetch_sessions(self) -> "FetchSessionCache":
+    def fetch_sessions(self) -> FetchSessionCache:
         return self._on_demand.fetch_sessions
 
     @cached_property
-    def producer_ids(self) -> "ProducerIdManager":
+    def producer_ids(self) -> ProducerIdManager:
         return self._on_demand.producer_ids
 
     @property
-    def streams_topics(self) -> "StreamsTopicCreation":
+    def streams_topics(self) -> StreamsTopicCreation:
         return self._on_demand.streams_topics
 
     @property
-    def client_metrics(self) -> "ClientMetricsManager":
+    def client_metrics(self) -> ClientMetricsManager:
         return self._on_demand.client_metrics
 
     @property
-    def share_groups(self) -> "ShareGroupService":
+    def share_groups(self) -> ShareGroupService:
         return self._on_demand.shares.groups
 
     @property
-    def share_coordinator(self) -> "ShareCoordinatorService":
+    def share_coordinator(self) -> ShareCoordinatorService:
         return self._on_demand.shares.coordinator
 
     @property
-    def share_partitions(self) -> "SharePartitionManager":
+    def share_partitions(self) -> SharePartitionManager:
         return self._on_demand.shares.partitions
 
-    def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> "Steps":
+    def on_metadata_update(self, delta: MetadataDelta, image: MetadataImage) -> Steps:
         """Applies the client quotas, and starts the components that a second broker or the share state topic needs."""
         self.dispatcher.enforce(self._shared.quotas())
         yield from self._on_demand.start_needed(image)
@@ -228,12 +228,12 @@ class Broker:
         broker = self.image.brokers.get(broker_id)
         return None if broker is None or broker.fenced else self._endpoints.for_peer(broker)
 
-    def _replication_settings(self) -> "ReplicationSettings":
+    def _replication_settings(self) -> ReplicationSettings:
         from pykbroker.broker.replica.replication import settings_of
 
         return settings_of(self.config, self.dynamic_config.broker_quota)
 
-    def _start_replication(self, replication: "Replication") -> None:
+    def _start_replication(self, replication: Replication) -> None:
         """Starts the replication task. Called for the first partition that has replicas on other brokers."""
         from pykbroker.broker.replica.replication_loop import ReplicationLoop
 
@@ -248,7 +248,7 @@ class Broker:
         partition = self.image.topics.partition(*tp)
         return DIRECTORY_UNASSIGNED if partition is None else partition.directory(self.node_id)
 
-    def follow_metadata(self, subscriber: "Subscriber") -> None:
+    def follow_metadata(self, subscriber: Subscriber) -> None:
         """Subscribes to metadata updates. The subscriber is called after the broker's own components."""
         self._shared.publisher.subscribe(subscriber)
 
@@ -553,7 +553,7 @@ class Broker:
         )
 
 
-def _restored_start(config: "BrokerConfig", clock: Clock) -> "RestoredStart | None":
+def _restored_start(config: BrokerConfig, clock: Clock) -> RestoredStart | None:
     """Returns None unless the data is from a snapshot. Other brokers must not pay for the imports."""
     directories = list(log_directories(config))
     names = {name for each in directories for name in (RESTORED, LAST_START) if os.path.exists(f"{each}/{name}")}

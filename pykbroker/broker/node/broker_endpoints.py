@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 class BrokerEndpoints:
-    def __init__(self, config: "BrokerConfig") -> None:
+    def __init__(self, config: BrokerConfig) -> None:
         self._config = config
         self._advertised = advertised_listeners(config) or {}
         # The host name to register for a listener that binds all interfaces and has no advertised address.
@@ -40,7 +40,7 @@ class BrokerEndpoints:
         return endpoints
 
     def for_client(
-        self, ctx: "RequestContext", node_id: int, broker: "BrokerRegistration | None", has_peers: bool
+        self, ctx: RequestContext, node_id: int, broker: BrokerRegistration | None, has_peers: bool
     ) -> tuple[str, int]:
         """Returns the address at which the client of a request can reach a broker. Raises KafkaError."""
         endpoint = None if broker is None else broker.endpoint(ctx.listener_name)
@@ -57,7 +57,7 @@ class BrokerEndpoints:
             )
         return ctx.local_host if endpoint.host == self._host_name else endpoint.host, endpoint.port
 
-    def for_peer(self, broker: "BrokerRegistration") -> Endpoint | None:
+    def for_peer(self, broker: BrokerRegistration) -> Endpoint | None:
         """Returns a broker's inter-broker endpoint, with localhost for this machine's name, which may not resolve."""
         endpoint = broker.endpoint(inter_broker_listener(self._config))
         if endpoint is not None and endpoint.host == self._host_name:

@@ -28,9 +28,9 @@ class ControllerNode:
 
     def __init__(
         self,
-        config: "BrokerConfig",
+        config: BrokerConfig,
         clock: Clock | None = None,
-        files: "Files | None" = None,
+        files: Files | None = None,
         *,
         waits_for_brokers: bool = False,
         is_checked: bool = False,

@@ -48,7 +48,7 @@ class ControllerServer:
     The only voter leads from its start, and imports the code of elections only when a second voter is added.
     """
 
-    def __init__(self, shared: "SharedServer", node: "Node") -> None:
+    def __init__(self, shared: SharedServer, node: Node) -> None:
         self._shared = shared
         self._node = node
         self._has_other_voters = has_other_voters(shared.config)
@@ -156,7 +156,7 @@ class ControllerServer:
         ):
             shared.stored_image = member.stored_image()
 
-    def _join_quorum(self) -> "QuorumMember":
+    def _join_quorum(self) -> QuorumMember:
         from pykbroker.broker.node.quorum_member import QuorumMember
 
         self._member = QuorumMember(self._shared, self._node, self.controller, self._log, self._missing_log)
@@ -180,7 +180,7 @@ class ControllerServer:
             self._is_folding = any(is_case_insensitive(path) for path in paths)
         return self._is_folding
 
-    def _first_voters(self, directory: "LogDirectory") -> "VotersRecord | None":
+    def _first_voters(self, directory: LogDirectory) -> VotersRecord | None:
         """Returns the initial voter set if this is an unformatted controller of a dynamic quorum (KIP-853), or None.
 
         The node is then the only voter, as after `kafka-storage format --standalone`.
@@ -241,7 +241,7 @@ class ControllerServer:
         dispatcher.logins = self._logins = logins(shared.config, controller_listeners(shared.config), self._credentials)
         self.controller.open_forwarded = dispatcher.open_forwarded
 
-        def open_session(listener: str, protocol: str, address: "Address") -> "Session":
+        def open_session(listener: str, protocol: str, address: Address) -> Session:
             client, local = (address.client_host, address.client_port), (address.local_host, address.local_port)
             return dispatcher.open_session(listener, protocol, client, local)
 
@@ -253,7 +253,7 @@ class ControllerServer:
         if shared.config.is_strict or "broker" not in shared.config.process_roles:
             shared.publisher.subscribe(self)
 
-    def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> None:
+    def on_metadata_update(self, delta: MetadataDelta, image: MetadataImage) -> None:
         """Applies dynamic connection limits, and TLS and SASL settings, to the controller's listeners (KIP-919)."""
         shared, static = self._shared, self._shared.config
         ours = {(BROKER_RESOURCE, CLUSTER_DEFAULT), (BROKER_RESOURCE, str(shared.node_id))}
@@ -266,7 +266,7 @@ class ControllerServer:
         if "broker" not in static.process_roles:  # a broker does this for its node
             shared.reconfigure_security(config)
 
-    def _credentials(self) -> "MetadataImage":
+    def _credentials(self) -> MetadataImage:
         image = self.controller.image
         return image if image.features.metadata_version else self._shared.guarding_image
 

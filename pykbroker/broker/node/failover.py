@@ -16,7 +16,7 @@ class Failover:
     """A standby replays committed records. The active controller publishes its own records instead."""
 
     def __init__(
-        self, controller: "Controller", voter: "Voter", log: "ReplicatedLog", publisher: "MetadataPublisher"
+        self, controller: Controller, voter: Voter, log: ReplicatedLog, publisher: MetadataPublisher
     ) -> None:
         self._controller = controller
         self._voter = voter

@@ -63,7 +63,7 @@ _SERVED: Final = {
 }
 
 
-async def creates_cluster(shared: "SharedServer") -> bool:
+async def creates_cluster(shared: SharedServer) -> bool:
     """Returns whether this node must create the cluster. Else sets the cluster id that it has learnt, if any.
 
     Raises CANNOT_START.
@@ -80,7 +80,7 @@ async def creates_cluster(shared: "SharedServer") -> bool:
     return creates
 
 
-def knows_its_quorum(config: "BrokerConfig", folder: str) -> bool:
+def knows_its_quorum(config: BrokerConfig, folder: str) -> bool:
     """Returns whether a node with a cluster id can skip the search. `folder` is its metadata log's directory."""
     if config.controller_quorum_voters:
         return True
@@ -93,7 +93,7 @@ def knows_its_quorum(config: "BrokerConfig", folder: str) -> bool:
     return config.controller_quorum_auto_join_enable or formatted.voters is not None
 
 
-async def _search(shared: "SharedServer") -> bool:
+async def _search(shared: SharedServer) -> bool:
     """Asks the other nodes until one of them has a cluster, or this node has to create it."""
     voters = quorum_voters(shared.config)
     others = [address for number, address in voters.items() if number != shared.node_id]
@@ -133,7 +133,7 @@ def _is_from_container(addresses: list[tuple[str, int]]) -> bool:
     return len(addresses) == 1 and not hosts.is_container() and not hosts.resolves(addresses[0][0])
 
 
-async def _ask(shared: "SharedServer", search: ClusterSearch, address: tuple[str, int]) -> None:
+async def _ask(shared: SharedServer, search: ClusterSearch, address: tuple[str, int]) -> None:
     try:
         search.on_response(
             address, await describe_cluster(address, shared.connect, NodeClient.CONTROLLER_LINK.id(shared.node_id))
@@ -142,7 +142,7 @@ async def _ask(shared: "SharedServer", search: ClusterSearch, address: tuple[str
         search.on_failure(address, str(error))
 
 
-def _listen(shared: "SharedServer", opened: ExitStack) -> SocketServer:
+def _listen(shared: SharedServer, opened: ExitStack) -> SocketServer:
     """Binds the controller listeners, on which this node reports its id and that it has no cluster yet."""
     config = shared.config
     bound = []
@@ -150,10 +150,10 @@ def _listen(shared: "SharedServer", opened: ExitStack) -> SocketServer:
         bound.append(BoundListener(endpoint, config))
         opened.callback(bound[-1].close)
 
-    def versions(ctx: "RequestContext") -> object:
+    def versions(ctx: RequestContext) -> object:
         return api_versions(advertised(_SERVED, False), shared.image, 0, False, ctx.api_version)
 
-    def describe(ctx: "RequestContext") -> object:
+    def describe(ctx: RequestContext) -> object:
         itself = DescribeClusterBroker(shared.node_id, ctx.local_host, ctx.local_port)
         return DescribeClusterResponse(endpoint_type=CONTROLLERS, brokers=[itself])
 
@@ -163,7 +163,7 @@ def _listen(shared: "SharedServer", opened: ExitStack) -> SocketServer:
     dispatcher.apis[ApiKey.DESCRIBE_CLUSTER] = _NewNodeApi(ApiKey.DESCRIBE_CLUSTER, describe)
     dispatcher.logins = logins(config, controller_listeners(config), lambda: shared.image)
 
-    def open_session(listener: str, protocol: str, address: "Address") -> "Session":
+    def open_session(listener: str, protocol: str, address: Address) -> Session:
         client, local = (address.client_host, address.client_port), (address.local_host, address.local_port)
         return dispatcher.open_session(listener, protocol, client, local)
 
@@ -175,7 +175,7 @@ class _NewNodeApi(ServedApi):
 
     __slots__ = ("_respond",)
 
-    def __init__(self, key: ApiKey, respond: "Callable[[RequestContext], object]") -> None:
+    def __init__(self, key: ApiKey, respond: Callable[[RequestContext], object]) -> None:
         super().__init__(API_TABLE[key], _SERVED[key], False, "controller")
         self._respond = respond
 

@@ -27,7 +27,7 @@ class MetadataSource(Protocol):
         """
 
     @property
-    def link(self) -> "ControllerLink": ...
+    def link(self) -> ControllerLink: ...
 
     async def finish_shutdown(self) -> None:
         """Waits until the other brokers know that this broker is fenced. Only an in-process controller has to wait."""
@@ -39,7 +39,7 @@ class MetadataSource(Protocol):
         """Closes the source after a graceful shutdown, once its tasks have ended."""
 
 
-async def metadata_source(shared: SharedServer, node: "Node") -> MetadataSource:
+async def metadata_source(shared: SharedServer, node: Node) -> MetadataSource:
     """Returns the source for the node's roles, which has not been opened yet. Raises StartError."""
     if "controller" in shared.config.process_roles:
         server = ControllerServer(shared, node)

@@ -29,7 +29,7 @@ class ObserverServer:
     """Implements metadata_source.MetadataSource."""
 
     def __init__(
-        self, shared: "SharedServer", voters: Mapping[int, Address], bootstrap: Sequence[Address], timeout: float
+        self, shared: SharedServer, voters: Mapping[int, Address], bootstrap: Sequence[Address], timeout: float
     ) -> None:
         """`voters` and `bootstrap` are the controllers to contact. start() waits for up to `timeout` seconds."""
         self._shared = shared

@@ -33,7 +33,7 @@ class OnDemand:
     """
 
     def __init__(
-        self, broker: "Services", shared: "SharedServer", endpoint_of: "Callable[[int], Endpoint | None]"
+        self, broker: Services, shared: SharedServer, endpoint_of: Callable[[int], Endpoint | None]
     ) -> None:
         """`endpoint_of` returns another broker's inter-broker endpoint, or None if that broker cannot be reached."""
         self._broker = broker
@@ -47,25 +47,25 @@ class OnDemand:
         self._others: OtherBrokers | None = None
         self._has_checked_strays = False
 
-    def _create_coordinators(self) -> "CoordinatorServices":
+    def _create_coordinators(self) -> CoordinatorServices:
         from pykbroker.broker.coordinator.services_loop import CoordinatorServices
 
         return CoordinatorServices(self._broker, self._shared.config, lambda: self.producer_ids, self._other_brokers)
 
     @cached_property
-    def fetch_sessions(self) -> "FetchSessionCache":
+    def fetch_sessions(self) -> FetchSessionCache:
         from pykbroker.broker.replica.fetch.fetch_session import FetchSessionCache
 
         return FetchSessionCache(self._shared.config.max_incremental_fetch_session_cache_slots, self._broker.clock)
 
     @cached_property
-    def producer_ids(self) -> "ProducerIdManager":
+    def producer_ids(self) -> ProducerIdManager:
         from pykbroker.broker.replica.producer_ids import ProducerIdManager
 
         return ProducerIdManager(self._broker.controller)
 
     @cached_property
-    def streams_topics(self) -> "StreamsTopicCreation":
+    def streams_topics(self) -> StreamsTopicCreation:
         from pykbroker.broker.controller_link.streams_topics_loop import StreamsTopicCreation
 
         broker = self._broker
@@ -74,7 +74,7 @@ class OnDemand:
         return creation
 
     @property
-    def client_metrics(self) -> "ClientMetricsManager":
+    def client_metrics(self) -> ClientMetricsManager:
         """The client telemetry manager (KIP-714)."""
         if self._client_metrics is None:
             from pykbroker.broker.telemetry.client_metrics_manager import ClientMetricsManager
@@ -86,7 +86,7 @@ class OnDemand:
         return self._client_metrics
 
     @property
-    def shares(self) -> "ShareServices":
+    def shares(self) -> ShareServices:
         """The services of share groups."""
         if self._shares is None:
             from pykbroker.broker.share.share_services_loop import ShareServices
@@ -97,7 +97,7 @@ class OnDemand:
             self.nursery.start_soon(self._shares.run, name="share groups")
         return self._shares
 
-    def _other_brokers(self) -> "OtherBrokers":
+    def _other_brokers(self) -> OtherBrokers:
         """Returns the sender of coordinator requests to other brokers."""
         if self._others is None:
             from pykbroker.broker.coordinator.other_brokers_loop import OtherBrokers
@@ -108,7 +108,7 @@ class OnDemand:
             shared.publisher.subscribe(self._others)
         return self._others
 
-    def start_needed(self, image: "MetadataImage") -> "Steps":
+    def start_needed(self, image: MetadataImage) -> Steps:
         """Starts the components that a second broker, the share state topic or stray partitions need."""
         logs, own = self._shared.logs, image.brokers.get(self._shared.node_id)
         if (logs.has_old_strays or logs.has_new_strays) and not self._has_checked_strays and own and not own.fenced:
@@ -144,19 +144,19 @@ class OnDemand:
 class Coordinators:
     """Creates the group and transaction coordinators when a request needs one, or when one of their topics exists."""
 
-    def __init__(self, create: "Callable[[], CoordinatorServices]") -> None:
+    def __init__(self, create: Callable[[], CoordinatorServices]) -> None:
         self._create = create
         self._services: CoordinatorServices | None = None
         self._created = trio.Event()
 
     @property
-    def services(self) -> "CoordinatorServices":
+    def services(self) -> CoordinatorServices:
         if self._services is None:
             self._services = self._create()
             self._created.set()
         return self._services
 
-    def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> "Steps":
+    def on_metadata_update(self, delta: MetadataDelta, image: MetadataImage) -> Steps:
         if self._services is None:
             if GROUP_METADATA_TOPIC not in image.topics and TRANSACTION_STATE_TOPIC not in image.topics:
                 return

@@ -61,10 +61,10 @@ class QuorumMember:
 
     def __init__(
         self,
-        shared: "SharedServer",
+        shared: SharedServer,
         node: Node,
-        controller: "Controller",
-        log: "ReplicatedLog",
+        controller: Controller,
+        log: ReplicatedLog,
         missing_log: str | None = None,
     ) -> None:
         """`missing_log` is set if a new metadata log would disown this node's partitions. Raises CANNOT_START."""

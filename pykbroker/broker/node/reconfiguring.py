@@ -21,10 +21,10 @@ class Reconfigurer:
 
     def __init__(
         self,
-        dynamic: "DynamicBrokerConfig",
+        dynamic: DynamicBrokerConfig,
         shared: SharedServer,
-        replicas: "ReplicaManager",
-        cleaner: "CleanerLoop",
+        replicas: ReplicaManager,
+        cleaner: CleanerLoop,
         on_cordon_change: Callable[[], None],
     ) -> None:
         """`on_cordon_change` is called when the set of cordoned log directories has changed."""
@@ -42,7 +42,7 @@ class Reconfigurer:
         self._server: SocketServer
         self._logins: Mapping[str, SaslSettings] = {}
 
-    def load_stored_keys(self, listeners: "list[BoundListener]") -> None:
+    def load_stored_keys(self, listeners: list[BoundListener]) -> None:
         """Lets the stored dynamic configs override the TLS settings of the config file. Raises ConfigError."""
         config = self._dynamic.current
         are_usable = [listener.load_stored_keys(config) for listener in listeners]
@@ -51,7 +51,7 @@ class Reconfigurer:
         if self._dynamic.levels.broker and all(are_usable):
             self._shared.reconfigure_security(config)
 
-    def start(self, server: "SocketServer", logins: "Mapping[str, SaslSettings]") -> None:
+    def start(self, server: SocketServer, logins: Mapping[str, SaslSettings]) -> None:
         """Applies the dynamic configs now, and again whenever they change. `server` has the current ones already."""
         self._server, self._logins = server, logins
         dynamic = self._dynamic

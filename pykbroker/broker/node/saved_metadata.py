@@ -39,7 +39,7 @@ _Item = tuple[Hashable, int]
 class SavedMetadata:
     """Reviews the copies in the metadata log's directory. Call run() once the published image is current."""
 
-    def __init__(self, observer: "Observer", log: "ReplicatedLog", publisher: "MetadataPublisher") -> None:
+    def __init__(self, observer: Observer, log: ReplicatedLog, publisher: MetadataPublisher) -> None:
         self._observer = observer
         self._log = log
         self._publisher = publisher
@@ -49,7 +49,7 @@ class SavedMetadata:
         self._published = trio.Event()
         observer.on_saved = self._on_saved
 
-    def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> None:
+    def on_metadata_update(self, delta: MetadataDelta, image: MetadataImage) -> None:
         self._published.set()
         self._published = trio.Event()
 
@@ -92,7 +92,7 @@ class SavedMetadata:
             )
 
 
-def find_losses(directory: str, image: "MetadataImage") -> dict[str, str]:
+def find_losses(directory: str, image: MetadataImage) -> dict[str, str]:
     """Returns for each precautionary copy what only that copy has, or an empty text. Raises OSError."""
     from zipfile import BadZipFile
 
@@ -131,7 +131,7 @@ def deleted_in(metadata_log: Path) -> set[Hashable]:
 class _Contents:
     """The entities that some metadata records create and delete."""
 
-    def __init__(self, records: "Iterable[Message]") -> None:
+    def __init__(self, records: Iterable[Message]) -> None:
         self.items: set[_Item] = set()
         self.deleted: set[Hashable] = set()
         self.names: dict[Hashable, str] = {}
@@ -158,7 +158,7 @@ class _Contents:
                 self.deleted.add((record.name, record.mechanism))
 
 
-def _records_of_copy(path: str) -> "Iterator[Message]":
+def _records_of_copy(path: str) -> Iterator[Message]:
     from zipfile import ZipFile
 
     with ZipFile(native(path)) as archive:
@@ -166,7 +166,7 @@ def _records_of_copy(path: str) -> "Iterator[Message]":
             yield from _records(archive.read(name))
 
 
-def _records(data: bytes) -> "Iterator[Message]":
+def _records(data: bytes) -> Iterator[Message]:
     """Yields the metadata records of a segment or a snapshot."""
     for header, at in iterate_batches(data):
         if not header.is_control:

@@ -69,7 +69,7 @@ class Secured:
         with open(os.path.join(self.directory, name), encoding="ascii") as file:
             return file.read()
 
-    def prepare(self, config: "BrokerConfig") -> "BrokerConfig":
+    def prepare(self, config: BrokerConfig) -> BrokerConfig:
         """Returns `config` with the TLS and SASL settings of the listener added. Raises ConfigError."""
         self.provide(log_directories(config)[0], hosts_of(config))
         return config.with_overrides(self.settings([self.protocol], config.texts))
@@ -125,7 +125,7 @@ def for_nodes() -> Secured:
     return Secured(has_tls=False, users={f"node-{token_hex(8)}": token_hex(16)}, mechanisms=["PLAIN"])
 
 
-def hosts_of(config: "BrokerConfig") -> list[str]:
+def hosts_of(config: BrokerConfig) -> list[str]:
     """Returns the hosts of a broker's listeners and advertised listeners."""
     from pykbroker.broker.config.listeners import advertised_listeners, listeners
 

@@ -78,7 +78,7 @@ def start_error(error: Exception) -> StartError:
 
 
 @contextmanager
-def as_start_error() -> "Iterator[None]":
+def as_start_error() -> Iterator[None]:
     """Converts the errors in CANNOT_START to StartError."""
     try:
         yield
@@ -87,8 +87,8 @@ def as_start_error() -> "Iterator[None]":
 
 
 def logins(
-    config: "BrokerConfig", endpoints: "Iterable[Endpoint]", image: "Callable[[], MetadataImage]"
-) -> "dict[str, SaslSettings]":
+    config: BrokerConfig, endpoints: Iterable[Endpoint], image: Callable[[], MetadataImage]
+) -> dict[str, SaslSettings]:
     """Returns the SASL settings of each SASL listener, by listener name. Raises ConfigError."""
     names = [endpoint.listener for endpoint in endpoints if endpoint.security_protocol in SASL_PROTOCOLS]
     if not names:
@@ -99,7 +99,7 @@ def logins(
     return {name: SaslSettings(ListenerConfig(config, name), image) for name in names}
 
 
-def reconfigure_logins(known: "Mapping[str, SaslSettings]", config: "BrokerConfig") -> None:
+def reconfigure_logins(known: Mapping[str, SaslSettings], config: BrokerConfig) -> None:
     """Applies changed SASL settings to future authentications. Logs and ignores invalid settings."""
     for name, settings in known.items():
         from pykbroker.broker.config.listener_config import ListenerConfig
@@ -118,7 +118,7 @@ class SharedServer:
     """The state shared by a node's broker and controller. It opens the log directories, but does not load the logs."""
 
     def __init__(
-        self, config: "BrokerConfig", clock: Clock, logs: LogManager, connect: "Connect | None" = None
+        self, config: BrokerConfig, clock: Clock, logs: LogManager, connect: Connect | None = None
     ) -> None:
         self.config = config
         self.clock = clock
@@ -143,11 +143,11 @@ class SharedServer:
         self.stored_image: MetadataImage | None = None  # a voter's own metadata, until it has a committed image
 
     @property
-    def image(self) -> "MetadataImage":
+    def image(self) -> MetadataImage:
         return self.publisher.image
 
     @property
-    def guarding_image(self) -> "MetadataImage":
+    def guarding_image(self) -> MetadataImage:
         """The image whose ACLs and credentials apply."""
         image = self.publisher.image
         return image if self.stored_image is None or image.features.metadata_version else self.stored_image
@@ -157,7 +157,7 @@ class SharedServer:
         return not isinstance(self.logs.files, UnsyncedFiles)
 
     @property
-    def authorizer(self) -> "StandardAuthorizer | None":
+    def authorizer(self) -> StandardAuthorizer | None:
         """The authorizer shared by the broker and the controller, or None if everything is allowed."""
         if self._authorizer is None and self.config.authorizer_class_name:
             from pykbroker.broker.security.authorizer import make_authorizer
@@ -165,7 +165,7 @@ class SharedServer:
             self._authorizer = make_authorizer(self.config, lambda: self.guarding_image.acls)
         return self._authorizer
 
-    def quotas(self) -> "QuotaManagers | None":
+    def quotas(self) -> QuotaManagers | None:
         """Returns the quota managers, updated from the current image, or None if no user or client quotas are set."""
         quotas = self.image.client_quotas
         if quotas is not self._known_quotas:
@@ -180,7 +180,7 @@ class SharedServer:
         return self._quotas
 
     @property
-    def connect(self) -> "Connect":
+    def connect(self) -> Connect:
         """The function that creates channels to other nodes."""
         if self._connect is None:
             from pykbroker.broker.network.node_channel import connector
@@ -191,8 +191,8 @@ class SharedServer:
         return partial(self._track_channel, self._connect)
 
     def _track_channel(
-        self, connect: "Connect", where: "Endpoint | tuple[str, int]", client_id: NodeClientId
-    ) -> "NodeChannel":
+        self, connect: Connect, where: Endpoint | tuple[str, int], client_id: NodeClientId
+    ) -> NodeChannel:
         channel = connect(where, client_id)
         self._channels.add(channel)
         return channel
@@ -203,7 +203,7 @@ class SharedServer:
             channel.postpone(seconds)
         self.on_postpone(seconds)
 
-    def reconfigure_security(self, config: "BrokerConfig") -> None:
+    def reconfigure_security(self, config: BrokerConfig) -> None:
         """Reloads the TLS and SASL settings for connections to other nodes."""
         self._security_config = config
         if self._security is not None:
@@ -214,7 +214,7 @@ class SharedServer:
         """The seconds for which a starting broker waits for a controller."""
         return self.config.initial_broker_registration_timeout_ms / 1000
 
-    async def learn_cluster_id(self, controllers: "Sequence[tuple[str, int]]", timeout: float) -> None:
+    async def learn_cluster_id(self, controllers: Sequence[tuple[str, int]], timeout: float) -> None:
         """Fetches the cluster id from `controllers`, if this node is unformatted. Raises CANNOT_START."""
         if self.logs.known_cluster_id() is None:
             from pykbroker.broker.controller_link.cluster_id_loop import cluster_id_of
@@ -241,7 +241,7 @@ class SharedServer:
         else:
             self.fail(f"it cannot follow the metadata any longer: {error}")
 
-    def close_metadata(self, close: "Callable[[], None]") -> None:
+    def close_metadata(self, close: Callable[[], None]) -> None:
         """Calls `close`, and treats an OSError as a failure of the metadata log."""
         try:
             close()

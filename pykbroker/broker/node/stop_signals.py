@@ -14,7 +14,7 @@ DUPLICATE_SIGNAL_SECONDS = 0.5
 
 
 @contextmanager
-def stop_signals() -> "Iterator[AsyncIterator[str]]":
+def stop_signals() -> Iterator[AsyncIterator[str]]:
     """Yields an iterator of stop signal names. The first signal requests a graceful shutdown, and a second forces it.
 
     SIGHUP is ignored under nohup. A second SIGHUP never forces the shutdown, because the kernel and the shell each send
@@ -48,7 +48,7 @@ class _StopRequests:
         self.first: float | None = None
         self._received = received
 
-    def __aiter__(self) -> "_StopRequests":
+    def __aiter__(self) -> _StopRequests:
         return self
 
     async def __anext__(self) -> str:

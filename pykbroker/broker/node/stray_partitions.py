@@ -33,7 +33,7 @@ _IF_REPLICATED = (
 _TO_END = "To end this report without them, move the -stray directories to another place."
 
 
-async def log_strays(broker: "Services", publisher: "MetadataPublisher") -> None:
+async def log_strays(broker: Services, publisher: MetadataPublisher) -> None:
     """Logs the note once the broker's replicas have what they can get from other brokers."""
     node_id = broker.node_id
     with trio.move_on_after(_CATCH_UP_SECONDS):
@@ -47,7 +47,7 @@ async def log_strays(broker: "Services", publisher: "MetadataPublisher") -> None
         LOG.warning("%s", note)
 
 
-async def stray_note(broker: "Services", image: "MetadataImage", *, includes_unknown: bool = True) -> str | None:
+async def stray_note(broker: Services, image: MetadataImage, *, includes_unknown: bool = True) -> str | None:
     paths = [directory.absolute_path for directory in broker.logs.directories if directory.is_online]
     log = Path(metadata_directory(broker.config), METADATA_DIRECTORY)
     return await trio.to_thread.run_sync(
@@ -55,7 +55,7 @@ async def stray_note(broker: "Services", image: "MetadataImage", *, includes_unk
     )
 
 
-def describe_strays(log_dirs: list[str], image: "MetadataImage", node_id: int, metadata_log: Path | None) -> str | None:
+def describe_strays(log_dirs: list[str], image: MetadataImage, node_id: int, metadata_log: Path | None) -> str | None:
     """Reports stray partitions with records that neither a reassignment nor a deletion explains.
 
     Without `metadata_log`, which shows the deletions, it omits the partitions that `image` lacks.

@@ -21,7 +21,7 @@ class ControllerMutationQuotaManager:
 
     def quota_for(
         self, principal: str, client_id: str | None, now: float, *, is_strict: bool
-    ) -> "ControllerMutationQuota | None":
+    ) -> ControllerMutationQuota | None:
         """Returns the quota for one request, or None if the client has no limit."""
         sensor = self.sensors.find(principal, client_id, now)
         return None if sensor is None else ControllerMutationQuota(sensor, now, is_strict)

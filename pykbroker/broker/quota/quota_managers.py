@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 class QuotaManagers:
     """The user and client id quotas of a node. Created only once such a quota is configured."""
 
-    def __init__(self, config: "BrokerConfig", clock: Clock) -> None:
+    def __init__(self, config: BrokerConfig, clock: Clock) -> None:
         windows = Windows(config.quota_window_num, config.quota_window_size_seconds)
         of_controller = Windows(config.controller_quota_window_num, config.controller_quota_window_size_seconds)
         self.clock = clock

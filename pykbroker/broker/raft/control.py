@@ -27,7 +27,7 @@ class Quorum:
 
     __slots__ = ("kraft_version", "voter_set", "voters")
 
-    def __init__(self, kraft_version: int = 0, voters: "VotersRecord | None" = None) -> None:
+    def __init__(self, kraft_version: int = 0, voters: VotersRecord | None = None) -> None:
         self.kraft_version = kraft_version
         self.voters = voters
         self.voter_set = {} if voters is None else from_record(voters)
@@ -40,7 +40,7 @@ class Quorum:
 
 
 def control_batch(
-    records: "Sequence[tuple[int, Message]]", *, base_offset: int, epoch: int, timestamp: int
+    records: Sequence[tuple[int, Message]], *, base_offset: int, epoch: int, timestamp: int
 ) -> bytearray:
     """Builds a control batch from (ControlRecordType, message) pairs.
 
@@ -53,7 +53,7 @@ def control_batch(
     return build_batch(entries, base_offset=base_offset, is_control=True, leader_epoch=epoch)
 
 
-def leader_change(leader: int, voters: Sequence[int], granting: Sequence[int] | None = None) -> "Message":
+def leader_change(leader: int, voters: Sequence[int], granting: Sequence[int] | None = None) -> Message:
     """Builds the LeaderChange record that starts an epoch. `granting` voted for the leader (default: all voters).
 
     It is version 0, without directory ids, because Kafka reads only that version (LEADER_CHANGE_CURRENT_VERSION).
@@ -74,7 +74,7 @@ def voters_of_leader(value: bytes) -> list[int]:
     return sorted(voter.voter_id for voter in LeaderChangeMessage.decode(value, 0)[0].voters)
 
 
-def voters_change(kraft_version: int, voters: "VotersRecord") -> "list[tuple[int, Message]]":
+def voters_change(kraft_version: int, voters: VotersRecord) -> list[tuple[int, Message]]:
     """Returns the control records that set the kraft.version and the voters of a dynamic quorum."""
     from pykbroker.protocol.embedded.kraft_version import KRaftVersionRecord
 
@@ -102,6 +102,6 @@ def quorum_after(quorum: Quorum, kind: int, value: bytes) -> Quorum:
     return quorum
 
 
-def _version(message: "Message") -> int:
+def _version(message: Message) -> int:
     version: int = getattr(message, "version", 0)
     return version

@@ -35,10 +35,10 @@ def write_bootstrap(
     directory: str,
     levels: Mapping[str, int],
     now_ms: int,
-    files: "Files | None" = None,
+    files: Files | None = None,
     *,
-    others: "Iterable[Message]" = (),
-    voters: "VotersRecord | None" = None,
+    others: Iterable[Message] = (),
+    voters: VotersRecord | None = None,
 ) -> None:
     """Writes the bootstrap snapshot of a new cluster at offset 0 (KIP-1170).
 
@@ -64,7 +64,7 @@ def write_bootstrap(
     )
 
 
-def read_bootstrap(directory: str) -> "list[Message] | None":
+def read_bootstrap(directory: str) -> list[Message] | None:
     """Returns the bootstrap records for a controller with an empty log, or None if there are none.
 
     Kafka before 4.4 stores them in bootstrap.checkpoint. Raises MalformedFrame, KafkaError, OSError.
@@ -91,8 +91,8 @@ class Formatter(NamedTuple):
     metadata_directory: str
     is_controller: bool
     levels: Mapping[str, int]
-    credentials: "Sequence[Message]" = ()
-    voters: "Sequence[DynamicVoter] | None" = None
+    credentials: Sequence[Message] = ()
+    voters: Sequence[DynamicVoter] | None = None
     listener: str = "CONTROLLER"
 
     def run(self, files: Files, now_ms: int, *, ignore_formatted: bool = False) -> Iterator[tuple[str, str]]:
@@ -143,14 +143,14 @@ class Formatter(NamedTuple):
             return "metadata directory"
         return "dynamic metadata voter directory" if self._own_voter() else "dynamic metadata directory"
 
-    def _voters_record(self) -> "VotersRecord | None":
+    def _voters_record(self) -> VotersRecord | None:
         if self.voters is None:
             return None
         from pykbroker.broker.raft.quorum.dynamic_voters import voters_record
 
         return voters_record(self.voters, self.listener)
 
-    def _own_voter(self) -> "DynamicVoter | None":
+    def _own_voter(self) -> DynamicVoter | None:
         return next((voter for voter in self.voters or () if voter.id == self.node_id), None)
 
     def _directory_id(self, directory: str) -> Uuid:

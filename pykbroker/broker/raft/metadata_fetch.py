@@ -55,7 +55,7 @@ def fetch(state: LeaderState, leader: Leader, request: FetchRequest, version: in
     return Answer(_response(leader, data, version), may_wait)
 
 
-def _partition(request: FetchRequest) -> "FetchPartition | None":
+def _partition(request: FetchRequest) -> FetchPartition | None:
     """Returns the metadata partition's entry in the request, or None unless that is the only requested partition.
 
     The topic must be identified by its id, as in Fetch version 13 and later.
@@ -66,12 +66,12 @@ def _partition(request: FetchRequest) -> "FetchPartition | None":
     return partitions[0] if len(partitions) == 1 and partitions[0].partition == 0 else None
 
 
-def _is_plausible(requested: "FetchPartition") -> bool:
+def _is_plausible(requested: FetchPartition) -> bool:
     return requested.fetch_offset >= 0 and 0 <= requested.last_fetched_epoch <= requested.current_leader_epoch
 
 
 def _read(
-    state: LeaderState, leader: Leader, request: FetchRequest, requested: "FetchPartition", replica_id: int, now_ms: int
+    state: LeaderState, leader: Leader, request: FetchRequest, requested: FetchPartition, replica_id: int, now_ms: int
 ) -> PartitionData:
     log = state.log
     data = PartitionData(
@@ -118,7 +118,7 @@ def snapshot_needed(log: MetadataLog, offset: int, epoch: int) -> SnapshotName |
     return None
 
 
-def _has_news(data: PartitionData, requested: "FetchPartition") -> bool:
+def _has_news(data: PartitionData, requested: FetchPartition) -> bool:
     return bool(
         data.records
         or data.diverging_epoch.epoch >= 0

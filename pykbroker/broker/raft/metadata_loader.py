@@ -55,7 +55,7 @@ class MetadataLoader:
             self._publisher.publish(delta, delta.apply(last.last_offset, last.epoch))
         return self._publisher.newest is not before
 
-    def _replace(self, snapshot: "LoadedBatch") -> None:
+    def _replace(self, snapshot: LoadedBatch) -> None:
         self._delta = None
         before = self._publisher.newest
         delta = MetadataDelta(MetadataImage.empty(before.cluster_id))

@@ -44,7 +44,7 @@ class LoadedBatch(NamedTuple):
     last_offset: int
     epoch: int
     timestamp: int
-    records: "list[Message]"
+    records: list[Message]
     is_snapshot: bool = False
 
 
@@ -65,7 +65,7 @@ class MetadataLog:
     is the last epoch that this node has led, or -1.
     """
 
-    def __init__(self, log: "UnifiedLog", clock: "Clock") -> None:
+    def __init__(self, log: UnifiedLog, clock: Clock) -> None:
         """Wraps an open log. See opening.open_metadata_log."""
         self.directory = log.directory
         self.files = log.files
@@ -91,7 +91,7 @@ class MetadataLog:
         self._checked_from = (self.latest_snapshot() or snapshot.BOOTSTRAP_ID).end_offset
 
     @property
-    def stored(self) -> "UnifiedLog":
+    def stored(self) -> UnifiedLog:
         """The underlying log, for watching its files."""
         return self._log
 
@@ -150,7 +150,7 @@ class MetadataLog:
         return self._quorums[-1][0] < self.high_watermark
 
     @property
-    def previous_voters(self) -> "VoterSet":
+    def previous_voters(self) -> VoterSet:
         """The voters before the newest change, while that change is not known to be committed."""
         return {} if self.is_quorum_committed else self._quorums[-2][1].voter_set
 
@@ -159,7 +159,7 @@ class MetadataLog:
         """False if the voters are recorded only in the bootstrap snapshot. Other nodes never fetch that snapshot."""
         return self._has_snapshot_voters or (len(self._quorums) > 1 and self.quorum.voters is not None)
 
-    def _note_control_batch(self, data: "Buffer", at: int) -> None:
+    def _note_control_batch(self, data: Buffer, at: int) -> None:
         """Records the quorum changes of a control batch, unless they are known already."""
         for record in iterate_records(data, at):
             kind, value = control.control_type(record.key), record.value or b""
@@ -214,7 +214,7 @@ class MetadataLog:
             records = [] if header.is_control else [parse_record(r.value or b"")[0] for r in iterate_records(data, at)]
             yield LoadedBatch(header.last_offset, header.partition_leader_epoch, header.max_timestamp, records)
 
-    def _batches(self, position: int, end: int) -> "Iterator[tuple[BatchHeader, bytes, int]]":
+    def _batches(self, position: int, end: int) -> Iterator[tuple[BatchHeader, bytes, int]]:
         """Yields each batch's header, buffer and position, after checking it and noting its quorum changes."""
         while position < end:
             data = self._bytes(position, READ_BYTES, end)
@@ -257,7 +257,7 @@ class MetadataLog:
         """Like read_committed(), but reads up to the log end."""
         return self._sound_bytes(position, max_bytes, self.end_offset) if position < self.end_offset else b""
 
-    def header_at(self, offset: int) -> "BatchHeader | None":
+    def header_at(self, offset: int) -> BatchHeader | None:
         """Returns the header of the batch that holds `offset`, or None if the log has none."""
         data = self.read_uncommitted(offset, 1) if offset >= self.start_offset else b""
         return parse_header(data, 0) if data else None
@@ -295,7 +295,7 @@ class MetadataLog:
 
     # Append
 
-    def lead(self, epoch: int, leader_change: "Message", voters: "VotersRecord | None" = None) -> None:
+    def lead(self, epoch: int, leader_change: Message, voters: VotersRecord | None = None) -> None:
         """Starts `epoch` by appending its LeaderChange control batch, which includes `voters` if given."""
         self.epoch = epoch
         records: list[tuple[int, Message]] = [(control.LEADER_CHANGE, leader_change)]
@@ -303,27 +303,27 @@ class MetadataLog:
             records += control.voters_change(self.quorum.kraft_version, voters)
         self._append_control(records)
 
-    def upgrade_quorum(self, kraft_version: int, voters: "VotersRecord") -> None:
+    def upgrade_quorum(self, kraft_version: int, voters: VotersRecord) -> None:
         """Appends a kraft.version upgrade, which sync() commits (LeaderState.maybeAppendUpgradedKRaftVersion)."""
         self._append_control(control.voters_change(kraft_version, voters))
 
-    def append_voters(self, voters: "VotersRecord") -> None:
+    def append_voters(self, voters: VotersRecord) -> None:
         self._append_control([(control.KRAFT_VOTERS, voters)])
 
-    def _append_control(self, records: "Sequence[tuple[int, Message]]") -> None:
+    def _append_control(self, records: Sequence[tuple[int, Message]]) -> None:
         now = self._clock.wall_ms()
         batch = control.control_batch(records, base_offset=self.end_offset, epoch=self.epoch, timestamp=now)
         self._append(batch)
         self._note_control_batch(batch, 0)
 
-    def append(self, records: "Sequence[Message]", version_of: "Callable[[Message], int]") -> int:
+    def append(self, records: Sequence[Message], version_of: Callable[[Message], int]) -> int:
         """Appends one atomic batch and returns its last offset. It is committed by sync().
 
         Raises KafkaError: KAFKA_STORAGE_ERROR, UNKNOWN_SERVER_ERROR for more than MAX_BATCH_BYTES.
         """
         return self.append_batch(self.batch_of(records, version_of))
 
-    def batch_of(self, records: "Sequence[Message]", version_of: "Callable[[Message], int]") -> bytearray:
+    def batch_of(self, records: Sequence[Message], version_of: Callable[[Message], int]) -> bytearray:
         """Builds the batch that append() would append now. Thread-safe. Raises KafkaError above MAX_BATCH_BYTES."""
         now = self._clock.wall_ms()
         entries = [SimpleRecord(None, frame_record(record, version_of(record)), (), now) for record in records]
@@ -353,7 +353,7 @@ class MetadataLog:
         self.advance_high_watermark(end)
         return end
 
-    def sync_job(self) -> "Callable[[], int]":
+    def sync_job(self) -> Callable[[], int]:
         """Returns a function that syncs all appends so far, to run in a thread. Pass its result to synced().
 
         The active segment's indexes are not synced, because they are checked or rebuilt whenever this log is opened.

@@ -69,7 +69,7 @@ def describe_missing_log(folder: str, log_dirs: Iterable[str]) -> str | None:
 
 
 def check_for_damage(
-    folder: str, files: "Files", log_dirs: Sequence[str], *, voter_id: int | None = None, has_other_voters: bool = False
+    folder: str, files: Files, log_dirs: Sequence[str], *, voter_id: int | None = None, has_other_voters: bool = False
 ) -> None:
     """Keeps the opening of a damaged log from destroying committed metadata. See damage.repair.prepare."""
     directory = os.path.join(folder, str(METADATA_PARTITION))
@@ -82,10 +82,10 @@ def check_for_damage(
 def open_metadata_log(
     folder: str,
     *,
-    files: "Files",
-    clock: "Clock",
-    config: "BrokerConfig",
-    voters: "VotersRecord | None" = None,
+    files: Files,
+    clock: Clock,
+    config: BrokerConfig,
+    voters: VotersRecord | None = None,
     formats: bool = True,
 ) -> ReplicatedLog:
     """Opens __cluster_metadata-0 in `folder`, which must be locked and have a meta.properties.
@@ -107,7 +107,7 @@ def open_metadata_log(
     return log
 
 
-def first_metadata_version(config: "BrokerConfig") -> int:
+def first_metadata_version(config: BrokerConfig) -> int:
     """Returns the metadata.version of a new cluster, which also determines the levels of the other features."""
     release = config.release
     if release is None or release.is_latest:
@@ -117,7 +117,7 @@ def first_metadata_version(config: "BrokerConfig") -> int:
     return max(level, _LAST_OF_KAFKA_3) if is_dynamic else level
 
 
-def open_observer_log(folder: str, *, files: "Files", clock: "Clock", config: "BrokerConfig") -> ReplicatedLog:
+def open_observer_log(folder: str, *, files: Files, clock: Clock, config: BrokerConfig) -> ReplicatedLog:
     """Opens the metadata log of a broker-only node, which is a copy of the controllers'. A new log starts empty.
 
     Raises MetadataLost, OSError, CorruptCheckpoint, CorruptPartitionMetadata.
@@ -131,7 +131,7 @@ def open_observer_log(folder: str, *, files: "Files", clock: "Clock", config: "B
     return log
 
 
-def _ensure_directory(folder: str, files: "Files") -> str:
+def _ensure_directory(folder: str, files: Files) -> str:
     """Returns the log's directory in `folder`, creating it if needed."""
     directory = os.path.join(folder, str(METADATA_PARTITION))
     if files.make_directory(directory):
@@ -139,7 +139,7 @@ def _ensure_directory(folder: str, files: "Files") -> str:
     return directory
 
 
-def _load(directory: str, files: "Files", clock: "Clock", config: "BrokerConfig") -> "UnifiedLog":
+def _load(directory: str, files: Files, clock: Clock, config: BrokerConfig) -> UnifiedLog:
     snapshots = snapshot.find_snapshots(directory)
     log = load_log(
         directory=directory,
@@ -160,7 +160,7 @@ def _load(directory: str, files: "Files", clock: "Clock", config: "BrokerConfig"
     return log
 
 
-def metadata_log_config(config: "BrokerConfig") -> TopicConfig:
+def metadata_log_config(config: BrokerConfig) -> TopicConfig:
     """Returns the log's config from metadata.log.segment.*. Retention is off: MetadataLog.trim() deletes segments."""
     topic = TopicConfig({"retention.ms": "-1", "retention.bytes": "-1"})
     # Assigned directly to bypass validation: the internal override may be below the minimum of segment.bytes.

@@ -42,7 +42,7 @@ class ReplicatedLog(MetadataLog):
     end. `applied` is the offset after the last record that committed() has yielded.
     """
 
-    def __init__(self, log: "UnifiedLog", clock: "Clock") -> None:
+    def __init__(self, log: UnifiedLog, clock: Clock) -> None:
         super().__init__(log, clock)
         self.applied = 0
         self.committed_end = UNKNOWN_END
@@ -74,7 +74,7 @@ class ReplicatedLog(MetadataLog):
 
     # Data from the leader
 
-    def append_as_follower(self, records: "WritableBuffer", epoch: int) -> None:
+    def append_as_follower(self, records: WritableBuffer, epoch: int) -> None:
         """Appends whole batches whose epoch is at most `epoch`. Raises CorruptBatch, KafkaError."""
         from pykbroker.broker.log.follower_append import append_as_follower
 
@@ -104,7 +104,7 @@ class ReplicatedLog(MetadataLog):
             offset = min(end_offset, self.end_offset)
         return offset
 
-    def records_from(self, offset: int, record_type: int) -> "Iterator[Message]":
+    def records_from(self, offset: int, record_type: int) -> Iterator[Message]:
         """Yields the records of one type, committed or not, and decodes no others. Raises MalformedFrame, OSError."""
         prefix = bytes((FRAME_VERSION, record_type))
         for header, data, at in self._batches(offset, self.end_offset):
@@ -133,7 +133,7 @@ class ReplicatedLog(MetadataLog):
         self.durable_end = min(self.durable_end, offset)
         self._durable_segment = -1
 
-    def start_download(self, snapshot_id: SnapshotId) -> "SnapshotDownload":
+    def start_download(self, snapshot_id: SnapshotId) -> SnapshotDownload:
         """Starts a snapshot download.
 
         Raises MalformedFrame for an invalid id, MetadataLost if the snapshot ends below this log's committed offset,
@@ -193,7 +193,7 @@ class ReplicatedLog(MetadataLog):
             self.applied = batch.last_offset + 1
             yield batch
 
-    def durable_snapshot_job(self, write: "Callable[[], SnapshotId]") -> "Callable[[], SnapshotId]":
+    def durable_snapshot_job(self, write: Callable[[], SnapshotId]) -> Callable[[], SnapshotId]:
         """Returns a job that syncs the log and then calls `write` to write a snapshot.
 
         The sync comes first, because recovery assumes that the log before a snapshot is on disk.

@@ -34,7 +34,7 @@ Key = tuple[Uuid, int]
 
 
 class AlterPartitionItem(NamedTuple):
-    partition: "Partition"
+    partition: Partition
     change: PendingPartitionChange
 
 
@@ -48,7 +48,7 @@ class AlterPartitionManager:
         self._in_flight: dict[Key, AlterPartitionItem] | None = None
         self._not_before = -inf
 
-    def submit(self, partition: "Partition", change: PendingPartitionChange) -> None:
+    def submit(self, partition: Partition, change: PendingPartitionChange) -> None:
         """Queues an ISR change. Rejects it immediately if the partition already has one pending."""
         key = (partition.topic_id, partition.topic_partition.partition)
         if key in self._unsent:

@@ -38,7 +38,7 @@ MAX_ASSIGNMENTS = 2000
 class Link(Protocol):
     """The part of ControllerLink that this loop uses."""
 
-    async def call(self, api_key: int, request: "Message") -> "Message":
+    async def call(self, api_key: int, request: Message) -> Message:
         """Sends a request to the controller and returns its response. Raises KafkaError."""
 
 
@@ -49,7 +49,7 @@ class DirectoryLoop:
         self,
         directories: ReplicaDirectories,
         link: Link,
-        image: "Callable[[], MetadataImage]",
+        image: Callable[[], MetadataImage],
         node_id: int,
         broker_epoch: Callable[[], int],
         quota: ReplicationQuota,
@@ -199,7 +199,7 @@ class DirectoryLoop:
 
 def assignment_request(
     node_id: int, broker_epoch: int, assignments: Mapping[Uuid, Sequence[TopicIdPartition]]
-) -> "AssignReplicasToDirsRequest":
+) -> AssignReplicasToDirsRequest:
     from pykbroker.protocol.messages.assign_replicas_to_dirs import (
         AssignReplicasToDirsRequest,
         DirectoryData,
@@ -216,7 +216,7 @@ def assignment_request(
     return AssignReplicasToDirsRequest(broker_id=node_id, broker_epoch=broker_epoch, directories=directories)
 
 
-def codes(response: "AssignReplicasToDirsResponse") -> set[int]:
+def codes(response: AssignReplicasToDirsResponse) -> set[int]:
     """Returns all error codes in the response."""
     entries = [entry for directory in response.directories for topic in directory.topics for entry in topic.partitions]
     return {response.error_code, *(entry.error_code for entry in entries)}

@@ -34,7 +34,7 @@ class DirectoryMove:
 
     __slots__ = ("copy", "partition", "target")
 
-    def __init__(self, partition: "Partition", target: LogDirectory) -> None:
+    def __init__(self, partition: Partition, target: LogDirectory) -> None:
         self.partition = partition
         self.target = target
         self.copy: LogCopy | None = None
@@ -54,7 +54,7 @@ class DirectoryMove:
             Round((), self._copy_saved(f"{log.directory}/{missing[0]}", f"{target}/{missing[0]}")) if missing else None
         )
 
-    def _copy_saved(self, source: str, target: str) -> "Iterator[int]":
+    def _copy_saved(self, source: str, target: str) -> Iterator[int]:
         try:
             yield from copy_file(self.partition.log.files, source, target)
         except CopyError as error:
@@ -65,17 +65,17 @@ class DirectoryMove:
 class Replicas(Protocol):
     """The part of ReplicaManager that directory moves use."""
 
-    logs: "LogManager"
+    logs: LogManager
 
-    def __iter__(self) -> "Iterator[Partition]": ...
-    def find(self, topic: str, index: int) -> "Partition | None": ...
+    def __iter__(self) -> Iterator[Partition]: ...
+    def find(self, topic: str, index: int) -> Partition | None: ...
     def missing(self, topic: str, index: int) -> KafkaError: ...
 
 
 class ReplicaDirectories:
     """Tracks the log directory of each replica. Calls `on_change` when DirectoryLoop has work."""
 
-    def __init__(self, replicas: "Replicas") -> None:
+    def __init__(self, replicas: Replicas) -> None:
         self.on_change: Callable[[], None] = _do_nothing
         self.moves: dict[TopicPartition, DirectoryMove] = {}
         # Replicas whose directory in the metadata may be wrong, because their metadata changed or a move ended.
@@ -139,7 +139,7 @@ class ReplicaDirectories:
 
     # Moves
 
-    def begin(self, partition: "Partition", target: LogDirectory) -> None:
+    def begin(self, partition: Partition, target: LogDirectory) -> None:
         tp = partition.topic_partition
         logger.info("Moving %s to %s", tp, target.path)
         self.moves[tp] = DirectoryMove(partition, target)
@@ -214,7 +214,7 @@ class ReplicaDirectories:
 
     # Assignments to report to the controller
 
-    def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> None:
+    def on_metadata_update(self, delta: MetadataDelta, image: MetadataImage) -> None:
         """Triggers a check of directory assignments.
 
         Must run after ReplicaManager has applied the update, because it adds the replicas to check to `unconfirmed`.
@@ -225,7 +225,7 @@ class ReplicaDirectories:
         if self.unconfirmed:
             self.on_change()
 
-    def lost(self, image: "MetadataImage") -> list[TopicIdPartition]:
+    def lost(self, image: MetadataImage) -> list[TopicIdPartition]:
         """Returns the replicas whose logs were lost before this start, and whose partitions have other replicas."""
         if not allows_directories(image.features.metadata_version):
             return []
@@ -247,7 +247,7 @@ class ReplicaDirectories:
                 self._logs.fail(directory, error)
 
     def misplaced(
-        self, image: "MetadataImage", among: Collection[TopicPartition] | None = None
+        self, image: MetadataImage, among: Collection[TopicPartition] | None = None
     ) -> dict[Uuid, list[TopicIdPartition]]:
         """Returns the replicas that the metadata places in the wrong directory, grouped by their actual directory.
 

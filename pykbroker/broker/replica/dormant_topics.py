@@ -31,11 +31,11 @@ class Replicas(Protocol):
     """The part of a broker's ReplicaManager that a waking topic uses."""
 
     node_id: int
-    logs: "LogManager"
-    clock: "Clock"
+    logs: LogManager
+    clock: Clock
     on_wake: list[Callable[[Partition], None]]
 
-    def open_dormant(self, key: TopicIdPartition, image: "PartitionImage") -> Partition | None: ...
+    def open_dormant(self, key: TopicIdPartition, image: PartitionImage) -> Partition | None: ...
 
 
 class Written(NamedTuple):
@@ -63,7 +63,7 @@ class _Holder(NamedTuple):
 
     replicas: Replicas
     context: Context
-    topic: "TopicImage"
+    topic: TopicImage
     config: LogConfig
 
 
@@ -90,7 +90,7 @@ class DormantTopics:
 
     # Metadata updates
 
-    def wake_changed(self, delta: "MetadataDelta") -> None:
+    def wake_changed(self, delta: MetadataDelta) -> None:
         """Wakes the topics that the delta is about to change."""
         before = delta.base.topics
         if not self._holders:
@@ -105,7 +105,7 @@ class DormantTopics:
             if before.get(name) is not None:
                 self.wake(name)
 
-    def hold(self, replicas: Replicas, topic: "TopicImage", config: LogConfig) -> None:
+    def hold(self, replicas: Replicas, topic: TopicImage, config: LogConfig) -> None:
         """Notes that a broker has left out its replicas of a new topic."""
         self._holders[topic.name][replicas.node_id] = _Holder(replicas, copy_context(), topic, config)
 
@@ -183,7 +183,7 @@ def _open_replicas(
                 callback(partition)
 
 
-def _write(log: "UnifiedLog", batches: list[tuple[int, bytes]], leader_epoch: int, now_ms: int) -> list[Written]:
+def _write(log: UnifiedLog, batches: list[tuple[int, bytes]], leader_epoch: int, now_ms: int) -> list[Written]:
     """Raises KafkaError."""
     written = []
     for position, data in batches:
@@ -200,7 +200,7 @@ def _write(log: "UnifiedLog", batches: list[tuple[int, bytes]], leader_epoch: in
     return written
 
 
-def _account_for(partition: Partition, image: "PartitionImage", written: list[Written], now: float) -> None:
+def _account_for(partition: Partition, image: PartitionImage, written: list[Written], now: float) -> None:
     """Counts the first records, and notes that all followers have them."""
     stats, end, size = partition.stats, partition.log.log_end_offset, sum(batch.size for batch in written)
     if not partition.is_leader:

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from pykbroker.broker.metadata.image import BrokerRegistration
     from pykbroker.broker.metadata.topics import PartitionImage
 
-NO_REGISTRATIONS: "Mapping[int, BrokerRegistration]" = {}
+NO_REGISTRATIONS: Mapping[int, BrokerRegistration] = {}
 
 
 class LeaderAndIsr(NamedTuple):
@@ -113,7 +113,7 @@ class InSyncReplicas:
     __slots__ = ("_peers", "_propose", "followers", "leader_epoch", "partition_epoch", "state")
 
     def __init__(
-        self, peers: Peers, propose: "Callable[[PendingPartitionChange], None]", leader_epoch: int = -1
+        self, peers: Peers, propose: Callable[[PendingPartitionChange], None], leader_epoch: int = -1
     ) -> None:
         """`leader_epoch` is the partition's epoch before this broker became leader.
 
@@ -128,7 +128,7 @@ class InSyncReplicas:
 
     # Updates from the controller
 
-    def take_over(self, image: "PartitionImage", log_end_offset: int, *, is_new_leader: bool) -> None:
+    def take_over(self, image: PartitionImage, log_end_offset: int, *, is_new_leader: bool) -> None:
         """Applies the image's replicas and ISR. A new leader epoch resets the followers' progress (makeLeader)."""
         own = self._peers.node_id
         known = {} if is_new_leader else self.followers

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 class Link(Protocol):
     """The part of ControllerLink that this loop uses."""
 
-    async def call(self, api_key: int, request: "Message") -> "Message":
+    async def call(self, api_key: int, request: Message) -> Message:
         """Sends a request to the controller and returns its response. Raises KafkaError."""
 
 

@@ -45,10 +45,10 @@ AWAIT_METADATA: Final = frozenset(
 class Waiter(Protocol):
     """A delayed operation that waits for new bytes, the high watermark or a state change of a partition."""
 
-    def on_append(self, partition: "Partition", size: int) -> None:
+    def on_append(self, partition: Partition, size: int) -> None:
         """Called when `size` more bytes have become readable for this waiter."""
 
-    def on_high_watermark(self, partition: "Partition") -> None:
+    def on_high_watermark(self, partition: Partition) -> None:
         """Called when the high watermark has moved by an unknown number of bytes."""
 
     def on_change(self) -> None:
@@ -58,7 +58,7 @@ class Waiter(Protocol):
 class InSyncReplicasSource(Protocol):
     """Creates the ISR state of a partition. Implemented in replica/replication.py."""
 
-    def in_sync_replicas(self, partition: "Partition", leader_epoch: int) -> "InSyncReplicas":
+    def in_sync_replicas(self, partition: Partition, leader_epoch: int) -> InSyncReplicas:
         """Returns the ISR state for a partition that this broker starts to lead. `leader_epoch` is the previous one."""
 
 
@@ -112,7 +112,7 @@ class Partition:
         topic_id: Uuid,
         node_id: int,
         log: UnifiedLog,
-        image: "PartitionImage",
+        image: PartitionImage,
         stats: TopicStats,
     ) -> None:
         """Creates a partition that is neither leader nor follower until apply()."""
@@ -147,7 +147,7 @@ class Partition:
         # Pending transaction verifications (KIP-890), created on first use.
         self.verifications: Verifications | None = None
 
-    def apply(self, image: "PartitionImage", replication: "InSyncReplicasSource | None" = None) -> bool:
+    def apply(self, image: PartitionImage, replication: InSyncReplicasSource | None = None) -> bool:
         """Applies the partition's metadata (makeLeader, makeFollower). Returns True if this broker is a follower in a
         new leader epoch.
 
@@ -264,8 +264,8 @@ class Partition:
         acks: int,
         now_ms: int,
         origin: str = CLIENT,
-        checked: "Checked | None" = None,
-        check_sequence: "SequenceCheck | None" = None,
+        checked: Checked | None = None,
+        check_sequence: SequenceCheck | None = None,
     ) -> LogAppendInfo:
         """Appends as leader.
 
@@ -446,7 +446,7 @@ class Partition:
             )
 
     def isr_agreed(
-        self, change: "PendingPartitionChange", leader_epoch: int, partition_epoch: int, isr: tuple[int, ...]
+        self, change: PendingPartitionChange, leader_epoch: int, partition_epoch: int, isr: tuple[int, ...]
     ) -> None:
         """Applies an ISR change that the controller accepted. A smaller ISR may advance the high watermark."""
         if self.in_sync is None or not self.in_sync.agreed(change, leader_epoch, partition_epoch, isr):
@@ -460,7 +460,7 @@ class Partition:
         if self._advance_high_watermark():
             self._notify_high_watermark()
 
-    def on_isr_rejected(self, change: "PendingPartitionChange", error_code: int) -> bool:
+    def on_isr_rejected(self, change: PendingPartitionChange, error_code: int) -> bool:
         """Handles a rejected ISR change and returns whether to retry it (handleAlterPartitionError)."""
         if self.in_sync is None or self.in_sync.state is not change:
             return False

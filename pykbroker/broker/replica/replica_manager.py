@@ -80,12 +80,12 @@ class ReplicaManager:
     # Metadata updates
 
     @cached_property
-    def _schemas_loss(self) -> "SchemasLoss":
+    def _schemas_loss(self) -> SchemasLoss:
         from pykbroker.broker.replica.schemas_loss import SchemasLoss
 
         return SchemasLoss(self.node_id, self.logs)
 
-    def apply(self, changes: LocalChanges, image: "MetadataImage", *, keeps_logs: bool = False) -> "Steps":
+    def apply(self, changes: LocalChanges, image: MetadataImage, *, keeps_logs: bool = False) -> Steps:
         """Creates, updates and deletes the partitions in `changes`, yielding after each one.
 
         If `keeps_logs`, the logs of deleted partitions are renamed to -stray.
@@ -105,7 +105,7 @@ class ReplicaManager:
         if self.replication is not None:
             self.replication.fetchers.close_idle()
 
-    def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> "Steps":
+    def on_metadata_update(self, delta: MetadataDelta, image: MetadataImage) -> Steps:
         """Applies a metadata update. The first image must be up to date, because load() uses it to find stray logs."""
         if not self._is_loaded:
             yield from self.load(image)
@@ -121,7 +121,7 @@ class ReplicaManager:
                 self.update_topic_config(name)
                 yield None
 
-    def load(self, image: "MetadataImage") -> "Steps":
+    def load(self, image: MetadataImage) -> Steps:
         """Opens all of this broker's partitions, and marks logs not in `image` as stray (LogManager.isStrayReplica)."""
         self._is_loaded = True
         self._topics, self._image = image.topics, image
@@ -161,14 +161,14 @@ class ReplicaManager:
             self._apply(key, partition, image)
             yield None
 
-    def leave_dormant(self, dormant: "DormantTopics") -> None:
+    def leave_dormant(self, dormant: DormantTopics) -> None:
         """Makes the broker create the logs of these future topics only when something uses them."""
         self._wake_all()
         self._dormant = self.logs.dormancy = dormant
 
     def _without_dormant(
-        self, changed: "dict[TopicIdPartition, PartitionImage]", image: "MetadataImage"
-    ) -> "dict[TopicIdPartition, PartitionImage]":
+        self, changed: dict[TopicIdPartition, PartitionImage], image: MetadataImage
+    ) -> dict[TopicIdPartition, PartitionImage]:
         if not (dormant := self._dormant):
             return changed
         configs: dict[frozenset[tuple[str, str]], LogConfig] = {}  # many topics have the same overrides
@@ -181,7 +181,7 @@ class ReplicaManager:
                     self._make_replication(image)
         return {key: partition for key, partition in changed.items() if key.topic not in dormant}
 
-    def open_dormant(self, key: TopicIdPartition, image: "PartitionImage") -> Partition | None:
+    def open_dormant(self, key: TopicIdPartition, image: PartitionImage) -> Partition | None:
         """Opens a partition of a topic that wakes. Returns None if it is offline."""
         self._apply(key, image, self._image)
         return self._partitions.get(key.topic_partition)
@@ -193,13 +193,13 @@ class ReplicaManager:
         if self._dormant is not None:
             self._dormant.wake_all()
 
-    def _forget_earlier(self, wanted: Iterable[TopicIdPartition]) -> "Steps":
+    def _forget_earlier(self, wanted: Iterable[TopicIdPartition]) -> Steps:
         """Discards the state of earlier logs that had the same names as the partitions about to be created."""
         fresh = [key.topic_partition for key in wanted if key.topic_partition not in self._partitions]
         if fresh:
             yield from self.logs.forget_earlier(fresh)
 
-    def _apply(self, key: TopicIdPartition, image: "PartitionImage", cluster: "MetadataImage") -> None:
+    def _apply(self, key: TopicIdPartition, image: PartitionImage, cluster: MetadataImage) -> None:
         """Applies one partition's metadata. Errors are handled here, so that they do not affect other partitions."""
         tp = key.topic_partition
         self._blocked.pop(tp, None)
@@ -219,11 +219,11 @@ class ReplicaManager:
             self._set_offline(tp)
             verify.report_unexpected(logger, "Cannot apply the metadata of %s: %r", tp, image)
 
-    def _retry_blocked(self, cluster: "MetadataImage") -> None:
+    def _retry_blocked(self, cluster: MetadataImage) -> None:
         for key, image in list(self._blocked.values()):
             self._apply(key, image, cluster)
 
-    def _become(self, key: TopicIdPartition, image: "PartitionImage", cluster: "MetadataImage") -> None:
+    def _become(self, key: TopicIdPartition, image: PartitionImage, cluster: MetadataImage) -> None:
         """Makes the partition a leader or a follower, opening its log if needed. Raises KafkaError, OSError."""
         tp = key.topic_partition
         partition = self._partitions.get(tp) or self._open(key, image)
@@ -243,7 +243,7 @@ class ReplicaManager:
             if partition.is_leader or len(image.replicas) == 1:
                 _report_lost_directory(partition)
 
-    def _make_replication(self, cluster: "MetadataImage") -> None:
+    def _make_replication(self, cluster: MetadataImage) -> None:
         from pykbroker.broker.replica.replication import Replication, ReplicationSettings
 
         settings = ReplicationSettings() if self.replication_settings is None else self.replication_settings()
@@ -251,7 +251,7 @@ class ReplicaManager:
         self.replication.see(cluster)
         self.on_replication(self.replication)
 
-    def _settle_fetcher(self, partition: Partition, replication: "Replication", begins_to_follow: bool) -> None:
+    def _settle_fetcher(self, partition: Partition, replication: Replication, begins_to_follow: bool) -> None:
         """Starts or stops fetching the partition.
 
         During controlled shutdown, a replica outside the ISR stops fetching so that it does not rejoin
@@ -264,7 +264,7 @@ class ReplicaManager:
         elif begins_to_follow:
             replication.fetchers.add(partition)
 
-    def _open(self, key: TopicIdPartition, image: "PartitionImage") -> Partition:
+    def _open(self, key: TopicIdPartition, image: PartitionImage) -> Partition:
         """Opens or creates the partition's log and returns the new Partition. Raises KafkaError."""
         tp = key.topic_partition
         sibling = next(iter(self._by_name.get(tp.topic, {}).values()), None)
@@ -449,11 +449,11 @@ class ReplicaManager:
             forget_verification(partition, parse_header(batch).producer_id)
         return end
 
-    def append_marker(self, tp: TopicPartition, marker: "Marker", leader_epoch: int) -> int:
+    def append_marker(self, tp: TopicPartition, marker: Marker, leader_epoch: int) -> int:
         """Appends a transaction marker and returns the offset after it. Raises KafkaError."""
         return append_marker(self._led(tp, leader_epoch), marker, self.clock.wall_ms())
 
-    def write_marker(self, tp: TopicPartition, marker: "Marker") -> Pending[None] | None:
+    def write_marker(self, tp: TopicPartition, marker: Marker) -> Pending[None] | None:
         """Appends a transaction marker in any leader epoch.
 
         Returns a Pending for its replication, or None if it is already committed. Raises KafkaError.
@@ -517,7 +517,7 @@ def _store_acknowledged_end(partition: Partition) -> None:
         logger.error("%s", log.storage_error(error))
 
 
-def _report_loss(partition: Partition, shortfall: "Shortfall") -> None:
+def _report_loss(partition: Partition, shortfall: Shortfall) -> None:
     """Reports the records that a new leader has lost while its broker was stopped."""
     from pykbroker.events.replicas import RecordsLost
 

@@ -8,7 +8,7 @@ if TYPE_CHECKING:
     from pykbroker.broker.replica.partition import Partition
 
 
-def select_rack_aware(partition: "Partition", peers: Peers, rack_id: str, offset: int) -> int | None:
+def select_rack_aware(partition: Partition, peers: Peers, rack_id: str, offset: int) -> int | None:
     """Returns the most caught-up follower in the rack, or None to read from the leader.
 
     Only ISR members qualify, because a lagging replica could stall its consumers indefinitely.

@@ -17,14 +17,14 @@ class ReplicaThrottle:
     """The leader or follower throttle. `listed` returns a topic's throttled replicas, as partition:broker entries."""
 
     def __init__(
-        self, node_id: int, clock: Clock, listed: "Callable[[LogConfig], Sequence[str]]", quota: ReplicationQuota
+        self, node_id: int, clock: Clock, listed: Callable[[LogConfig], Sequence[str]], quota: ReplicationQuota
     ) -> None:
         self.quota = quota
         self._node_id = node_id
         self._clock = clock
         self._listed = listed
 
-    def is_throttled(self, partition: "Partition") -> bool:
+    def is_throttled(self, partition: Partition) -> bool:
         listed = self._listed(partition.log.config)
         if not listed:
             return False
@@ -38,9 +38,9 @@ class ReplicaThrottle:
         self.quota.record(count, self._clock.monotonic())
 
 
-def led(config: "LogConfig") -> Sequence[str]:
+def led(config: LogConfig) -> Sequence[str]:
     return config.leader_replication_throttled_replicas
 
 
-def followed(config: "LogConfig") -> Sequence[str]:
+def followed(config: LogConfig) -> Sequence[str]:
     return config.follower_replication_throttled_replicas

@@ -37,7 +37,7 @@ class ReplicationSettings(NamedTuple):
     quota_window_seconds: float = 1.0
 
 
-def settings_of(config: "BrokerConfig", broker_quota: Callable[[str], int]) -> ReplicationSettings:
+def settings_of(config: BrokerConfig, broker_quota: Callable[[str], int]) -> ReplicationSettings:
     """Returns the current replication settings. `broker_quota` returns this broker's dynamic throttle rates."""
     return ReplicationSettings(
         max_lag=config.replica_lag_time_max_ms / 1000,
@@ -86,16 +86,16 @@ class Replication:
         self.follower_throttle.quota.rate = settings.follower_rate
         self.fetchers.resize(settings.num_fetchers)
 
-    def see(self, image: "MetadataImage") -> None:
+    def see(self, image: MetadataImage) -> None:
         """Updates the brokers and the metadata version. Call it before `image` is applied to the partitions."""
         self.peers.brokers = image.brokers
         self.metadata_version = image.features.metadata_version
 
-    def in_sync_replicas(self, partition: "Partition", leader_epoch: int) -> InSyncReplicas:
+    def in_sync_replicas(self, partition: Partition, leader_epoch: int) -> InSyncReplicas:
         """Returns the ISR state for a partition that this broker starts to lead. `leader_epoch` is the previous one."""
         return InSyncReplicas(self.peers, partial(self.alterations.submit, partition), leader_epoch)
 
-    def preferred_read_replica(self, partition: "Partition", rack_id: str, offset: int) -> int | None:
+    def preferred_read_replica(self, partition: Partition, rack_id: str, offset: int) -> int | None:
         """Returns the follower in the rack that should serve `offset`, or None for the leader (KIP-392)."""
         from pykbroker.broker.replica.replica_selector import select_rack_aware
 

@@ -25,11 +25,11 @@ class ReplicationLoop:
 
     def __init__(
         self,
-        replicas: "ReplicaManager",
-        replication: "Replication",
+        replicas: ReplicaManager,
+        replication: Replication,
         link: Link,
-        where: "Callable[[int], Endpoint | None]",
-        connect: "Callable[[Endpoint, NodeClientId], Channel]",
+        where: Callable[[int], Endpoint | None],
+        connect: Callable[[Endpoint, NodeClientId], Channel],
     ) -> None:
         self._fetchers = replication.fetchers
         self._isr = IsrLoop(replicas, replication, link)
@@ -41,7 +41,7 @@ class ReplicationLoop:
         """Runs until cancelled."""
         async with trio.open_nursery() as nursery:
 
-            def start(fetcher: "Fetcher") -> None:
+            def start(fetcher: Fetcher) -> None:
                 # A copy outlives its fetcher, because the next leader may lack the same records.
                 fetcher.on_copy = lambda copy: nursery.start_soon(_save, copy, name="saved copy")
                 loop = FetcherLoop(fetcher, self._where, self._connect, self._node_id)
@@ -53,7 +53,7 @@ class ReplicationLoop:
             await self._isr.run()
 
 
-async def _save(copy: "TailCopy") -> None:
+async def _save(copy: TailCopy) -> None:
     try:
         copy.finish(await trio.to_thread.run_sync(copy.run, trio.from_thread.check_cancelled))
     except OSError as error:

@@ -26,12 +26,12 @@ _MAX_EPOCH: Final = 100_000  # an id has 31 bits
 class SchemasLoss:
     """Collects the signs of a loss until the partition has a leader."""
 
-    def __init__(self, node_id: int, logs: "LogManager") -> None:
+    def __init__(self, node_id: int, logs: LogManager) -> None:
         self.is_suspected = False  # whether the broker has started without the log, or with a shorter one
         self._node_id = node_id
         self._logs = logs
 
-    def check(self, partition: "Partition", image: PartitionImage, cluster: "MetadataImage", now_ms: int) -> None:
+    def check(self, partition: Partition, image: PartitionImage, cluster: MetadataImage, now_ms: int) -> None:
         """Call it before `image` is applied. Raises KafkaError or OSError."""
         log = partition.log
         if not log.log_end_offset:
@@ -57,7 +57,7 @@ def describe_total_loss(id_floor: int) -> str:
     )
 
 
-def _mark(partition: "Partition", epoch: int, now_ms: int) -> None:
+def _mark(partition: Partition, epoch: int, now_ms: int) -> None:
     import json
 
     from pykbroker.events.journal import note

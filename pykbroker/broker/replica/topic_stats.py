@@ -35,7 +35,7 @@ class TopicStats:
         self.replication_bytes_in = self.replication_bytes_out = 0
         self.isr_expands = self.isr_shrinks = self.failed_isr_updates = self.unclean_elections = 0
 
-    def add(self, other: "TopicStats") -> None:
+    def add(self, other: TopicStats) -> None:
         for name in self.__slots__:
             setattr(self, name, getattr(self, name) + getattr(other, name))
 

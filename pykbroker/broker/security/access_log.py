@@ -58,7 +58,7 @@ class AccessLog:
             self.needed, self.optional = Accesses(), Accesses()
 
     def record(
-        self, ctx: "RequestContext", operation: AclOperation, resource_type: ResourceType, name: str, *, is_needed: bool
+        self, ctx: RequestContext, operation: AclOperation, resource_type: ResourceType, name: str, *, is_needed: bool
     ) -> None:
         """Records a check, unless the request comes from a broker or the test kit."""
         if self._forwarded_only and ctx.security_protocol != FORWARDED:

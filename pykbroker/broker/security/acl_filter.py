@@ -26,7 +26,7 @@ class AclFilter(NamedTuple):
     permission_type: int
 
     @classmethod
-    def of(cls, request: "DescribeAclsRequest | DeleteAclsFilter") -> "AclFilter":
+    def of(cls, request: DescribeAclsRequest | DeleteAclsFilter) -> AclFilter:
         return cls(
             request.resource_type_filter,
             request.resource_name_filter,
@@ -37,7 +37,7 @@ class AclFilter(NamedTuple):
             request.permission_type,
         )
 
-    def matches(self, acl: "AclImage") -> bool:
+    def matches(self, acl: AclImage) -> bool:
         return (
             self.resource_type in (ResourceType.ANY, acl.resource_type)
             and self._matches_name(acl)
@@ -47,7 +47,7 @@ class AclFilter(NamedTuple):
             and self.permission_type in (AclPermissionType.ANY, acl.permission_type)
         )
 
-    def _matches_name(self, acl: "AclImage") -> bool:
+    def _matches_name(self, acl: AclImage) -> bool:
         name = self.resource_name
         if self.pattern_type in (PatternType.ANY, acl.pattern_type):
             return name in (None, acl.resource_name)

@@ -35,13 +35,13 @@ IMPLIED_BY: Final = {
     ),
     AclOperation.DESCRIBE_CONFIGS: frozenset((AclOperation.DESCRIBE_CONFIGS, AclOperation.ALTER_CONFIGS)),
 }
-_NONE: "Final[Mapping[Uuid, AclImage]]" = {}
+_NONE: Final[Mapping[Uuid, AclImage]] = {}
 _STEP: Final = 1000  # ACL changes to index between yields, which takes a few milliseconds
 _MAX_CACHED_VERDICTS: Final = 20_000  # size limit of the authorization cache, which any ACL change clears
 _MAX_DENIALS_PER_SECOND: Final = 50  # denials recorded per second, so that they cannot flood the event journal
 
 
-def make_authorizer(config: "BrokerConfig", acls: "Callable[[], Mapping[Uuid, AclImage]]") -> "StandardAuthorizer":
+def make_authorizer(config: BrokerConfig, acls: Callable[[], Mapping[Uuid, AclImage]]) -> StandardAuthorizer:
     """Creates the authorizer from super.users and allow.everyone.if.no.acl.found."""
     super_users = (name.strip() for name in config.texts.get("super.users", "").split(";"))
     allow_if_no_acl = config.texts.get("allow.everyone.if.no.acl.found", "").strip().lower() == "true"
@@ -67,7 +67,7 @@ class StandardAuthorizer:
     is_configured = True
 
     def __init__(
-        self, acls: "Callable[[], Mapping[Uuid, AclImage]]", super_users: Iterable[str], allow_if_no_acl: bool
+        self, acls: Callable[[], Mapping[Uuid, AclImage]], super_users: Iterable[str], allow_if_no_acl: bool
     ) -> None:
         """`acls` returns the ACLs of the latest metadata image. `super_users` are principals, such as `User:admin`."""
         self._acls = acls
@@ -90,7 +90,7 @@ class StandardAuthorizer:
 
     def authorize(
         self,
-        ctx: "RequestContext",
+        ctx: RequestContext,
         operation: AclOperation,
         resource_type: ResourceType,
         name: str,
@@ -127,7 +127,7 @@ class StandardAuthorizer:
             note(denied)
 
     def authorize_by_resource_type(
-        self, ctx: "RequestContext", operation: AclOperation, resource_type: ResourceType
+        self, ctx: RequestContext, operation: AclOperation, resource_type: ResourceType
     ) -> bool:
         """Returns whether the client may perform `operation` on at least one resource of this type.
 
@@ -163,13 +163,13 @@ class StandardAuthorizer:
 
     # Maintaining the index of ACLs
 
-    def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> Iterator[None] | None:
+    def on_metadata_update(self, delta: MetadataDelta, image: MetadataImage) -> Iterator[None] | None:
         if image.acls is self._known:
             return None
         self._steps = chain(self._steps, self._learn(image.acls))
         return self._steps
 
-    def _learn(self, acls: "Mapping[Uuid, AclImage]") -> Iterator[None]:
+    def _learn(self, acls: Mapping[Uuid, AclImage]) -> Iterator[None]:
         """Updates the index with the ACLs that were added or removed, and yields every _STEP changes.
 
         Additions come first, because a new ACL may replace an old one. DENY ACLs are added first and removed last, so
@@ -281,7 +281,7 @@ class AllowAll(StandardAuthorizer):
 
     def authorize(
         self,
-        ctx: "RequestContext",
+        ctx: RequestContext,
         operation: AclOperation,
         resource_type: ResourceType,
         name: str,
@@ -292,19 +292,19 @@ class AllowAll(StandardAuthorizer):
 
 
 def _by_permission(
-    ids: "Collection[Uuid]", acls: "Mapping[Uuid, AclImage]", first: AclPermissionType
-) -> "Iterator[Uuid]":
+    ids: Collection[Uuid], acls: Mapping[Uuid, AclImage], first: AclPermissionType
+) -> Iterator[Uuid]:
     return chain(
         (acl_id for acl_id in ids if acls[acl_id].permission_type == first),
         (acl_id for acl_id in ids if acls[acl_id].permission_type != first),
     )
 
 
-def _key(acl: "AclImage") -> tuple[int, int, str, str]:
+def _key(acl: AclImage) -> tuple[int, int, str, str]:
     return acl.resource_type, acl.pattern_type, acl.resource_name, acl.principal
 
 
-def _covers_operation(acl: "AclImage", operation: int) -> bool:
+def _covers_operation(acl: AclImage, operation: int) -> bool:
     if acl.operation in (operation, AclOperation.ALL):
         return True
     return acl.permission_type == AclPermissionType.ALLOW and acl.operation in IMPLIED_BY.get(
@@ -326,7 +326,7 @@ def _is_covered(pattern: tuple[int, str], denied: set[tuple[int, str]]) -> bool:
 # The audit log
 
 
-def _for_display(acl: "AclImage") -> str:
+def _for_display(acl: AclImage) -> str:
     return (
         f"StandardAcl[resourceType={ResourceType(acl.resource_type).name}, resourceName={acl.resource_name}, "
         f"patternType={PatternType(acl.pattern_type).name}, principal={acl.principal}, host={acl.host}, "
@@ -335,7 +335,7 @@ def _for_display(acl: "AclImage") -> str:
 
 
 def _audit(
-    level: int, ctx: "RequestContext", verdict: Verdict, operation: AclOperation, resource_type: ResourceType, name: str
+    level: int, ctx: RequestContext, verdict: Verdict, operation: AclOperation, resource_type: ResourceType, name: str
 ) -> None:
     AUDIT.log(
         level,

@@ -16,7 +16,7 @@ class InvalidCredential(ValueError):
     """A malformed SCRAM credential. The message never contains the password."""
 
 
-def parse(text: str) -> "UserScramCredentialRecord":
+def parse(text: str) -> UserScramCredentialRecord:
     """Parses a credential into its metadata record, with a random salt if none is given. Raises InvalidCredential."""
     from pykbroker.protocol.persisted.metadata.user_scram_credential_record import UserScramCredentialRecord
 

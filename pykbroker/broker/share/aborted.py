@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 def without_aborted(
-    partition: "SharePartition", fetched: FetchedRecords, acquired: list[AcquiredRecords], count: int
+    partition: SharePartition, fetched: FetchedRecords, acquired: list[AcquiredRecords], count: int
 ) -> tuple[list[AcquiredRecords], int]:
     """Returns `acquired` without the aborted records, and the remaining record count.
 

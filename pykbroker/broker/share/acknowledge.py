@@ -48,7 +48,7 @@ class Acknowledgement(NamedTuple):
 
 
 def acknowledge(
-    partition: "SharePartition", member_id: str, acknowledgements: list[Acknowledgement], now: float
+    partition: SharePartition, member_id: str, acknowledgements: list[Acknowledgement], now: float
 ) -> StateUpdate:
     """Applies all acknowledgements, or none if one is invalid. Kafka keeps the lock renewals that precede an error.
 
@@ -69,7 +69,7 @@ def acknowledge(
 class _Acknowledging:
     __slots__ = ("deadline", "limits", "member_id", "partition", "renewed", "update")
 
-    def __init__(self, partition: "SharePartition", member_id: str, now: float) -> None:
+    def __init__(self, partition: SharePartition, member_id: str, now: float) -> None:
         self.partition = partition
         self.member_id = member_id
         self.limits: Limits = partition.limits()
@@ -163,7 +163,7 @@ class _Acknowledging:
                     state.lock = self.partition.locks.add(start, end, self.deadline)
 
 
-def release_acquired(partition: "SharePartition", member_id: str) -> StateUpdate:
+def release_acquired(partition: SharePartition, member_id: str) -> StateUpdate:
     """Releases all records of a member whose session has ended. Records before the start offset are archived."""
     update = StateUpdate()
     limits = partition.limits()
@@ -182,12 +182,12 @@ def release_acquired(partition: "SharePartition", member_id: str) -> StateUpdate
     return update
 
 
-def _straddles_start(partition: "SharePartition", batch: InFlightBatch) -> bool:
+def _straddles_start(partition: SharePartition, batch: InFlightBatch) -> bool:
     return batch.first_offset < partition.start_offset <= batch.last_offset
 
 
 def _release(
-    partition: "SharePartition", first: int, last: int, state: InFlightState, limits: "Limits", update: StateUpdate
+    partition: SharePartition, first: int, last: int, state: InFlightState, limits: Limits, update: StateUpdate
 ) -> None:
     wanted = RecordState.ARCHIVED if last < partition.start_offset else RecordState.AVAILABLE
     if state.start_transition(wanted, limits):
@@ -196,7 +196,7 @@ def _release(
             partition.delivery_complete_count += partition.count_from_start(first, last)
 
 
-def release_expired(partition: "SharePartition", now: float) -> StateUpdate:
+def release_expired(partition: SharePartition, now: float) -> StateUpdate:
     """Releases the records whose locks have expired by `now`, except those with an acknowledgement being written."""
     update = StateUpdate()
     limits = partition.limits()
@@ -209,7 +209,7 @@ def release_expired(partition: "SharePartition", now: float) -> StateUpdate:
 
 
 def _release_expired(
-    partition: "SharePartition", batch: InFlightBatch, lock: AcquisitionLock, limits: "Limits", update: StateUpdate
+    partition: SharePartition, batch: InFlightBatch, lock: AcquisitionLock, limits: Limits, update: StateUpdate
 ) -> None:
     state = batch.state
     if state is not None:
@@ -224,7 +224,7 @@ def _release_expired(
 
 
 def _expire(
-    partition: "SharePartition", first: int, last: int, state: InFlightState, limits: "Limits", update: StateUpdate
+    partition: SharePartition, first: int, last: int, state: InFlightState, limits: Limits, update: StateUpdate
 ) -> None:
     if state.state != RecordState.ACQUIRED:
         return

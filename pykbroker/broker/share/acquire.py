@@ -33,7 +33,7 @@ class AcquireRequest(NamedTuple):
 
 
 def acquire(
-    partition: "SharePartition", request: AcquireRequest, fetched: FetchedRecords, now: float
+    partition: SharePartition, request: AcquireRequest, fetched: FetchedRecords, now: float
 ) -> tuple[list[AcquiredRecords], int]:
     """Acquires records and returns their ranges and their count. `now` is in clock.monotonic seconds."""
     return _Acquisition(partition, request, fetched, now).run()
@@ -43,7 +43,7 @@ class _Acquisition:
     __slots__ = ("acquired", "count", "deadline", "fetched", "limits", "partition", "request", "room")
 
     def __init__(
-        self, partition: "SharePartition", request: AcquireRequest, fetched: FetchedRecords, now: float
+        self, partition: SharePartition, request: AcquireRequest, fetched: FetchedRecords, now: float
     ) -> None:
         self.partition = partition
         self.request = request

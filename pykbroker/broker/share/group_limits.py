@@ -26,7 +26,7 @@ class GroupLimits:
 
     __slots__ = ("_config", "_image")
 
-    def __init__(self, config: "Callable[[], BrokerConfig]", image: "Callable[[], MetadataImage]") -> None:
+    def __init__(self, config: Callable[[], BrokerConfig], image: Callable[[], MetadataImage]) -> None:
         self._config = config
         self._image = image
 

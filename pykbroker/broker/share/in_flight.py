@@ -22,7 +22,7 @@ class RecordState(IntEnum):
     def is_terminal(self) -> bool:
         return self in _TERMINAL
 
-    def may_become(self, other: "RecordState") -> bool:
+    def may_become(self, other: RecordState) -> bool:
         """Returns whether the transition to `other` is valid (RecordState.validateTransition)."""
         if self in _TERMINAL or self == other:
             return False
@@ -135,7 +135,7 @@ class InFlightState:
         self.member_id = NO_MEMBER
         self.unlock()
 
-    def split(self, parts: "list[InFlightState]") -> None:
+    def split(self, parts: list[InFlightState]) -> None:
         """Replaces this batch state with the per-offset states `parts`, which inherit any pending transition."""
         if self._before is not None:
             for part in parts:
@@ -147,7 +147,7 @@ class InFlightState:
         """Takes over the pending transition of the batch that this state was split from."""
         self._before = before
 
-    def pieces(self, first: int, last: int) -> "list[tuple[InFlightState, int, int]]":
+    def pieces(self, first: int, last: int) -> list[tuple[InFlightState, int, int]]:
         """Returns (state, first, last) for this state, or for each of its parts if it was split."""
         if self._parts is None:
             return [(self, first, last)]

@@ -17,7 +17,7 @@ class LedPartition:
 
     __slots__ = ("_on_lost", "failure", "partition", "share", "writes", "writing")
 
-    def __init__(self, share: SharePartition, partition: Partition, on_lost: "Callable[[LedPartition], None]") -> None:
+    def __init__(self, share: SharePartition, partition: Partition, on_lost: Callable[[LedPartition], None]) -> None:
         self.share = share
         self.partition = partition
         self.failure: KafkaError | None = None

@@ -15,7 +15,7 @@ class AcquisitionLock:
 
     __slots__ = ("_locks", "deadline", "first_offset", "has_expired", "is_cancelled", "last_offset")
 
-    def __init__(self, locks: "AcquisitionLocks", first_offset: int, last_offset: int, deadline: float) -> None:
+    def __init__(self, locks: AcquisitionLocks, first_offset: int, last_offset: int, deadline: float) -> None:
         self._locks = locks
         self.first_offset = first_offset
         self.last_offset = last_offset

@@ -55,7 +55,7 @@ class SharePartitionManager:
         clock: Clock,
         limits: GroupLimits,
         sessions: ShareSessionCache,
-        dead_letters: "Callable[[], DeadLetterQueue]",
+        dead_letters: Callable[[], DeadLetterQueue],
     ) -> None:
         self.replicas = replicas
         self.clock = clock
@@ -291,7 +291,7 @@ class SharePartitionManager:
 
     # -- broker events
 
-    def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> None:
+    def on_metadata_update(self, delta: MetadataDelta, image: MetadataImage) -> None:
         """Drops all sessions and share partitions when share.version is lowered to 0."""
         if delta.base.features.level(SHARE_VERSION) and not image.features.level(SHARE_VERSION):
             self.sessions.clear()

@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 class ShareServices:
     """The share group components of a broker. Call follow(), then start run() in a nursery."""
 
-    def __init__(self, broker: "Services", state_topic: StateTopic, others: "Callable[[], OtherBrokers]") -> None:
+    def __init__(self, broker: Services, state_topic: StateTopic, others: Callable[[], OtherBrokers]) -> None:
         self._broker = broker
         config = broker.config
         self.coordinator = ShareCoordinatorService(
@@ -88,7 +88,7 @@ class ShareServices:
     def _are_enabled(self) -> bool:
         return self._broker.image.features.finalized.get(SHARE_VERSION, 0) > 0
 
-    def _open_dead_letters(self) -> "DeadLetterQueue":
+    def _open_dead_letters(self) -> DeadLetterQueue:
         """Returns the dead letter queue, creating and starting it on first use. Requires run() to be running."""
         if self._dead_letters is None:
             from pykbroker.broker.share.dead_letters.dead_letter_loop import DeadLetterLoop, dead_letter_queue
@@ -98,7 +98,7 @@ class ShareServices:
             self._nursery.start_soon(loop.run, name="dead letters of share groups")
         return self._dead_letters
 
-    def follow(self, publisher: "MetadataPublisher") -> None:
+    def follow(self, publisher: MetadataPublisher) -> None:
         """Subscribes to metadata. ReplicaManager must subscribe first, as a new coordinator appends immediately."""
         publisher.subscribe(Elections(SHARE_GROUP_STATE_TOPIC, self.coordinator, self._broker.node_id))
         publisher.subscribe(self.partitions)

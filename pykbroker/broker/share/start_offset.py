@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from pykbroker.broker.share.share_partition import SharePartition
 
 
-def advance_start_offset(partition: "SharePartition") -> bool:
+def advance_start_offset(partition: SharePartition) -> bool:
     """Moves the start offset past the leading records that are complete and persisted. Returns False if none are."""
     if not _is_first_done(partition):
         return False
@@ -39,14 +39,14 @@ def advance_start_offset(partition: "SharePartition") -> bool:
     return True
 
 
-def _is_first_done(partition: "SharePartition") -> bool:
+def _is_first_done(partition: SharePartition) -> bool:
     batch = partition.cached.floor(partition.start_offset)
     if batch is None:
         return False  # No record is in flight at the start offset.
     return batch.state_at(min(partition.start_offset, batch.last_offset)).is_done
 
 
-def _last_done(partition: "SharePartition") -> tuple[int, int]:
+def _last_done(partition: SharePartition) -> tuple[int, int]:
     """Finds the run of completed records at the start of the in-flight records.
 
     Returns its last offset (-1 if there is no such run), and the number of its records from the start offset on.
@@ -72,7 +72,7 @@ def _last_done(partition: "SharePartition") -> tuple[int, int]:
     return last, count
 
 
-def move_to_log_start(partition: "SharePartition", log_start_offset: int) -> None:
+def move_to_log_start(partition: SharePartition, log_start_offset: int) -> None:
     """Moves the start offset up to the log start offset.
 
     Deleted records that are acquired can still be acknowledged.
@@ -97,7 +97,7 @@ def move_to_log_start(partition: "SharePartition", log_start_offset: int) -> Non
     advance_start_offset(partition)
 
 
-def _count_done(partition: "SharePartition", end: int) -> int:
+def _count_done(partition: SharePartition, end: int) -> int:
     """Counts the records in a terminal state from the start offset up to `end`, exclusive."""
     count = 0
     for batch in partition.cached:
@@ -112,13 +112,13 @@ def _count_done(partition: "SharePartition", end: int) -> int:
     return count
 
 
-def archive_deleted(partition: "SharePartition") -> None:
+def archive_deleted(partition: SharePartition) -> None:
     """Archives the available records before the start offset, because they have been deleted from the log."""
     cached, last = partition.cached, partition.start_offset - 1
     archive_records(partition, 0, last, cached.between(0, last), RecordState.AVAILABLE, counts=False)
 
 
-def archive_stale(partition: "SharePartition", fetch_offset: int, base_offset: int) -> None:
+def archive_stale(partition: SharePartition, fetch_offset: int, base_offset: int) -> None:
     """Archives the available records from `fetch_offset` to `base_offset` (exclusive).
 
     These records no longer exist, because compaction removed them.
@@ -133,7 +133,7 @@ def archive_stale(partition: "SharePartition", fetch_offset: int, base_offset: i
 
 
 def archive_records(
-    partition: "SharePartition",
+    partition: SharePartition,
     first: int,
     last: int,
     batches: Iterable[InFlightBatch],

@@ -140,7 +140,7 @@ class ClientMetricsManager:
         instance.last_error = ErrorCode.NONE
         return instance.subscription
 
-    def push(self, client: ClientInformation, request: "PushTelemetryRequest", now_ms: float) -> None:
+    def push(self, client: ClientInformation, request: PushTelemetryRequest, now_ms: float) -> None:
         """Validates a push, or raises KafkaError. The caller then passes its metrics to unpack() and take()."""
         instance_id = request.client_instance_id
         if instance_id in _NO_INSTANCES:
@@ -156,7 +156,7 @@ class ClientMetricsManager:
             instance.is_terminating = request.terminating
         instance.last_error = ErrorCode.NONE
 
-    def _check(self, instance: _Instance, request: "PushTelemetryRequest", now_ms: float) -> None:
+    def _check(self, instance: _Instance, request: PushTelemetryRequest, now_ms: float) -> None:
         instance_id = request.client_instance_id
         if instance.is_terminating:
             raise KafkaError(ErrorCode.INVALID_REQUEST, f"Client [{instance_id}] has already sent a terminating push")
@@ -178,7 +178,7 @@ class ClientMetricsManager:
             )
             raise KafkaError(ErrorCode.TELEMETRY_TOO_LARGE, message)
 
-    def take(self, instance_id: Uuid, metrics: "list[Metric]", wall_ms: int) -> Iterator[None]:
+    def take(self, instance_id: Uuid, metrics: list[Metric], wall_ms: int) -> Iterator[None]:
         """Stores the metrics of an accepted push, yielding between steps. Stops if the client instance is removed."""
         instance = self._instances.get(instance_id)
         if instance is None:
@@ -294,7 +294,7 @@ def _too_early(instance_id: Uuid) -> KafkaError:
     return KafkaError(ErrorCode.THROTTLING_QUOTA_EXCEEDED, message)
 
 
-def unpack(codec: int, payload: bytes, max_bytes: int) -> "list[Metric]":
+def unpack(codec: int, payload: bytes, max_bytes: int) -> list[Metric]:
     """Decodes a push, in a thread. Raises KafkaError(INVALID_RECORD) if it is corrupt or exceeds `max_bytes`."""
     try:
         return read_metrics(bytes(decompress(codec, payload, max_bytes)))

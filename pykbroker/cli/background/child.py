@@ -26,7 +26,7 @@ def _serve() -> int:
     remembered = Remembered(*request["remembered"])
     options = serve.parser().parse_args([*remembered.arguments, *request["once"]])
 
-    def publish_failure(reason: str, taken: "BindError | None") -> None:
+    def publish_failure(reason: str, taken: BindError | None) -> None:
         port, cause = (None, None) if taken is None else (taken.port, taken.cause)
         failure = FailedStart(os.getpid(), reason, os.fstat(sys.stderr.fileno()).st_size, port, cause)
         last_stop.publish_failure(Folder(request["project"], request["checkout"]), failure)

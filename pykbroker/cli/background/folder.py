@@ -86,7 +86,7 @@ class Folder:
     def exists(self) -> bool:
         return os.path.isdir(self.path) if self.is_default else is_broker_folder(self.path)
 
-    def moved(self, checkout: str) -> "Folder":
+    def moved(self, checkout: str) -> Folder:
         return Folder(self.project and os.path.join(checkout, os.path.basename(self.project)), checkout)
 
     @property

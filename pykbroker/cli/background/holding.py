@@ -128,7 +128,7 @@ class Holder(logging.Handler):
             last_stop.record(self.folder, cause, message)
 
     def publish(
-        self, addresses: Sequence[str], page: "Page | None", registry: str | None, client_files: str | None
+        self, addresses: Sequence[str], page: Page | None, registry: str | None, client_files: str | None
     ) -> None:
         folder, start, url = self.folder, self._start, None if page is None else page.url
         if start.remembered is not None:

@@ -50,10 +50,10 @@ class Remembered(NamedTuple):
     def ports(self) -> list[int]:
         return [*self.kafka_ports, *filter(None, [self.http_port, self.registry_port])]
 
-    def without_ports(self) -> "Remembered":
+    def without_ports(self) -> Remembered:
         return self._replace(kafka_ports=(), http_port=None, registry_port=None)
 
-    def for_later_starts(self) -> "Remembered":
+    def for_later_starts(self) -> Remembered:
         """Returns these options and variables without the setting that applies to one start."""
         variables = self.environment and {
             name: text for name, text in self.environment.items() if not _is_variable_for_one_start(name)
@@ -65,7 +65,7 @@ class Remembered(NamedTuple):
     def is_ephemeral(self) -> bool:
         return EPHEMERAL in self.options
 
-    def with_ephemeral(self, is_ephemeral: bool) -> "Remembered":
+    def with_ephemeral(self, is_ephemeral: bool) -> Remembered:
         if is_ephemeral == self.is_ephemeral:
             return self
         return self._replace(options=[each for each in self.options if each != EPHEMERAL] + [EPHEMERAL] * is_ephemeral)
@@ -98,7 +98,7 @@ class Remembered(NamedTuple):
             raise ConfigError(f"the last start had {', '.join(lost)}, whose value is not stored here: set it again")
         return {name: text for name, text in environ.items() if not re.fullmatch(_VARIABLES, name)} | own
 
-    def updated(self, given: Sequence[str], directory: str, *, forget: bool = False) -> "Remembered":
+    def updated(self, given: Sequence[str], directory: str, *, forget: bool = False) -> Remembered:
         """Returns these options with `given` added, or in place of those of the same name. Raises ConfigError.
 
         `directory` is the working directory of `given`. With `forget`, only `given` is left.
@@ -123,7 +123,7 @@ class Remembered(NamedTuple):
         result = self if has_same_port else self.without_ports()
         return result._replace(options=options, directory=directory if later else self.directory if earlier else None)
 
-    def moved(self, old: str, new: str) -> "Remembered":
+    def moved(self, old: str, new: str) -> Remembered:
         """Returns the options of a project that was in the folder `old`, for the same project in `new`."""
         options = [with_moved_paths(option, old, new) for option in self.options]
         return self._replace(options=options, directory=self.directory and with_moved_paths(self.directory, old, new))

@@ -74,7 +74,7 @@ def run(kafka: Kafka, options: Namespace) -> None:
         decoder.require_all_decoded()
 
 
-def _keys(key: bytes, types: "dict[str, TopicTypes]") -> dict[str, bytes | TypedKey]:
+def _keys(key: bytes, types: dict[str, TopicTypes]) -> dict[str, bytes | TypedKey]:
     """Returns -k for each topic with a key type: as it is stored, or as it is decoded if the type cannot encode."""
     from pykbroker.workbench.serde.options import COMMAND
     from pykbroker.workbench.serde.schema_records import stored_key
@@ -92,7 +92,7 @@ def _keys(key: bytes, types: "dict[str, TopicTypes]") -> dict[str, bytes | Typed
         raise UsageError(f"{error}. `--key-type none` compares the stored bytes") from None
 
 
-def _consume(kafka: Kafka, options: Namespace, decoder: "Decoder | None", peek: "Peek | None") -> None:
+def _consume(kafka: Kafka, options: Namespace, decoder: Decoder | None, peek: Peek | None) -> None:
     isolation = options.isolation_level or kafka.config.get("isolation.level", "read_committed").lower()
     if isolation not in ("read_committed", "read_uncommitted"):
         raise UsageError(f"isolation.level={isolation}: must be read_committed or read_uncommitted")
@@ -136,7 +136,7 @@ def _consume(kafka: Kafka, options: Namespace, decoder: "Decoder | None", peek: 
         remark(f"No records{which} there. {look} shows the offsets.")
 
 
-def _forget_cluster(decoder: "Decoder | None", origin: OriginFields | None) -> None:
+def _forget_cluster(decoder: Decoder | None, origin: OriginFields | None) -> None:
     if decoder:
         decoder.forget_schemas()
     if origin:
@@ -144,7 +144,7 @@ def _forget_cluster(decoder: "Decoder | None", origin: OriginFields | None) -> N
 
 
 def _print_all(
-    reader: Reader, options: Namespace, bar: Progress, decoder: "Decoder | None", window: Window | None, shown: Column
+    reader: Reader, options: Namespace, bar: Progress, decoder: Decoder | None, window: Window | None, shown: Column
 ) -> int:
     count, most = 0, options.count or sys.maxsize
     has_key = partial(_has_key, options.keys, TypedKey(options.key or b"") if options.decode else options.key, decoder)
@@ -176,7 +176,7 @@ def _print_all(
 
 
 def _has_key(
-    keys: dict[str, bytes | TypedKey], default: bytes | TypedKey, decoder: "Decoder | None", record: Record
+    keys: dict[str, bytes | TypedKey], default: bytes | TypedKey, decoder: Decoder | None, record: Record
 ) -> bool:
     """Returns whether the record has the key of -k, as it is stored or as it is printed."""
     key = keys.get(record.topic, default)
@@ -188,7 +188,7 @@ def _has_key(
     return decoded is not None and key.is_decoded_as(decoded[0].encode())
 
 
-def _format(options: Namespace, decoder: "Decoder | None", origin: OriginFields | None) -> Column:
+def _format(options: Namespace, decoder: Decoder | None, origin: OriginFields | None) -> Column:
     if origin:
         return partial(_as_json, decoder, origin)
     template: Template = options.format or Template(r"%v\n")
@@ -197,7 +197,7 @@ def _format(options: Namespace, decoder: "Decoder | None", origin: OriginFields 
     return template.for_terminal if sys.stdout.isatty() else template.raw
 
 
-def _as_json(decoder: "Decoder | None", origin: OriginFields, records: list[Record]) -> Iterator[bytes]:
+def _as_json(decoder: Decoder | None, origin: OriginFields, records: list[Record]) -> Iterator[bytes]:
     """Yields lines of JSON. A decoded key or value is JSON data, and key_schema or value_schema has its id."""
     for record in records:
         topic, partition, offset, key, value, headers, timestamp = record
@@ -223,5 +223,5 @@ def _as_json(decoder: "Decoder | None", origin: OriginFields, records: list[Reco
 
 
 @lru_cache
-def _schema_member(part: str, schema: "SchemaKey | None") -> str:
+def _schema_member(part: str, schema: SchemaKey | None) -> str:
     return f', "{part}_schema": {json.dumps(schema)}'

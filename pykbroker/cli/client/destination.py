@@ -76,7 +76,7 @@ class RemoteTopic(ABC):
     def may_lift_retention(self) -> bool:
         return False
 
-    def read_keys(self, keys: "TargetKeys") -> None:
+    def read_keys(self, keys: TargetKeys) -> None:
         if self._topic is None:
             return
         partitions = topic_facts.chosen([self._topic])
@@ -115,7 +115,7 @@ class RemoteTopic(ABC):
             while not reader.is_done:
                 yield reader.poll()
 
-    def with_registry[T](self, function: "Callable[[Call], T]") -> T:
+    def with_registry[T](self, function: Callable[[Call], T]) -> T:
         from pykbroker.cli.schemas.saved import OptionalRegistry
 
         with closing(OptionalRegistry(self._kafka, self._options)) as registry:

@@ -79,7 +79,7 @@ class Reader:
     def is_member(self) -> bool:
         return self._reader.member is not None
 
-    def use_prefilters(self, by_topic: "Mapping[str, Prefilter]") -> None:
+    def use_prefilters(self, by_topic: Mapping[str, Prefilter]) -> None:
         self._reader.prefilters = by_topic
         if by_topic:  # they start to work when the filter has seen the first records
             self._max_records = _FIRST_POLL_RECORDS

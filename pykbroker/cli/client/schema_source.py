@@ -20,7 +20,7 @@ class RemoteSchemas:
         self._kafka, self._options, self._topic = kafka, options, topic
         self._source: Source | None = None
 
-    def registered(self, schema: str | int) -> "Encoder":
+    def registered(self, schema: str | int) -> Encoder:
         from pykbroker.cli.schemas.encoding import latest_encoder
         from pykbroker.cli.schemas.rest import RESPONSE_TIMEOUT
         from pykbroker.cli.schemas.sources import Source

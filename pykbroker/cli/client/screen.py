@@ -31,7 +31,7 @@ class Failure(Exception):
 
     exit_code = 1
 
-    def __init__(self, message: str, *, code: "ErrorCode | None" = None) -> None:
+    def __init__(self, message: str, *, code: ErrorCode | None = None) -> None:
         super().__init__(message)
         self.code = code
 
@@ -71,7 +71,7 @@ def figure(number: int | None) -> str:
     return "-" if number is None else f"{number:,}"
 
 
-def as_cell(count: "Count") -> "Count":
+def as_cell(count: Count) -> Count:
     """Returns the count as a table shows it. Scripts read a pipe, so there it is a bare number, without "up to".
 
     The caller must pass the same count to remark_on_cells().
@@ -79,7 +79,7 @@ def as_cell(count: "Count") -> "Count":
     return count if sys.stdout.isatty() else count._replace(is_exact=True, held_back=0)
 
 
-def remark_on_cells(counts: Iterable[tuple[str, "Count"]]) -> None:
+def remark_on_cells(counts: Iterable[tuple[str, Count]]) -> None:
     """Prints what as_cell() leaves out to standard error. Each count comes with the name of its topic or group."""
     changed = [(name, count) for name, count in counts if as_cell(count) != count]
     if inexact := [name for name, count in changed if not count.is_exact]:

@@ -27,7 +27,7 @@ def _size(data: bytes | None) -> bytes:
     return b"%d" % (-1 if data is None else len(data))
 
 
-def _headers(records: list["Record"]) -> Iterable[bytes]:
+def _headers(records: list[Record]) -> Iterable[bytes]:
     from pykbroker.workbench.serde.record import (
         name_bytes,  # imported late, because --help and completion load this module
     )
@@ -37,7 +37,7 @@ def _headers(records: list["Record"]) -> Iterable[bytes]:
         yield b",".join([name_bytes(name) + b"=" + header_value(name, value) for name, value in record.headers])
 
 
-def _header(wanted: bytes, records: list["Record"]) -> Iterable[bytes]:
+def _header(wanted: bytes, records: list[Record]) -> Iterable[bytes]:
     """Yields each record's last header of that name, as Kafka's lastHeader() does."""
     from pykbroker.workbench.serde.record import name_bytes
     from pykbroker.workbench.serde.shown import header_value
@@ -47,7 +47,7 @@ def _header(wanted: bytes, records: list["Record"]) -> Iterable[bytes]:
         yield values[-1] if values else b""
 
 
-def _date(record: "Record") -> bytes:
+def _date(record: Record) -> bytes:
     try:
         return datetime.fromtimestamp(record.timestamp / 1000).astimezone().isoformat("T", "milliseconds").encode()
     except (ValueError, OverflowError, OSError):  # a producer may set any number as the timestamp
@@ -76,7 +76,7 @@ class Template:
         self._parts = [_part(piece) for piece in re.split(r"(%\{[^{}]+\}|%.?|\\x[0-9a-fA-F]{2}|\\.)", text) if piece]
         self.hides_tombstones = _FIELDS["%v"] in self._parts and _FIELDS["%V"] not in self._parts
 
-    def show_with(self, content: Callable[["Record", bool], bytes]) -> None:
+    def show_with(self, content: Callable[[Record, bool], bytes]) -> None:
         """Makes %v and %k print `content(record, is_key)`. The size placeholders still count the stored bytes."""
         replaced: dict[object, Column] = {
             _FIELDS["%v"]: lambda records: map(content, records, repeat(False)),
@@ -84,13 +84,13 @@ class Template:
         }
         self._parts = [replaced.get(part, part) for part in self._parts]
 
-    def raw(self, records: list["Record"]) -> Iterable[bytes]:
+    def raw(self, records: list[Record]) -> Iterable[bytes]:
         return self._lines(records, iter)
 
-    def for_terminal(self, records: list["Record"]) -> Iterable[bytes]:
+    def for_terminal(self, records: list[Record]) -> Iterable[bytes]:
         return self._lines(records, partial(map, _harmless))
 
-    def _lines(self, records: list["Record"], shown: Callable[[Iterable[bytes]], Iterable[bytes]]) -> Iterable[bytes]:
+    def _lines(self, records: list[Record], shown: Callable[[Iterable[bytes]], Iterable[bytes]]) -> Iterable[bytes]:
         parts = self._parts or [b""]
         columns = [repeat(part, len(records)) if isinstance(part, bytes) else shown(part(records)) for part in parts]
         return map(b"".join, zip(*columns, strict=True))

@@ -47,7 +47,7 @@ def find(kafka: Client, names: Iterable[str] | None = None) -> dict[str, Topic]:
     return dict(sorted(topics.items()))
 
 
-def topic_of(entry: "MetadataResponseTopic") -> Topic:
+def topic_of(entry: MetadataResponseTopic) -> Topic:
     partitions = {
         partition.partition_index: Partition(partition.leader_id, partition.replica_nodes, partition.isr_nodes)
         for partition in entry.partitions
@@ -174,7 +174,7 @@ def add_counts(
         topics[key.topic].add_counts(key.partition, counts)
 
 
-def count_ranges(kafka: Client, wanted: Mapping[TopicPartition, list["Range"]]) -> dict[TopicPartition, "Counted"]:
+def count_ranges(kafka: Client, wanted: Mapping[TopicPartition, list[Range]]) -> dict[TopicPartition, Counted]:
     """Returns what each range contains. The counts may be upper bounds, as those of add_counts()."""
     names = {key.topic for key, own in wanted.items() if own}
     topics = {topic.name: topic for topic in with_offsets(kafka, list(find(kafka, names).values()))} if names else {}
@@ -202,9 +202,9 @@ def count_ranges(kafka: Client, wanted: Mapping[TopicPartition, list["Range"]]) 
 def _tallies(
     kafka: Client,
     topics: Mapping[str, Topic],
-    ranges: Mapping[TopicPartition, "Range"],
+    ranges: Mapping[TopicPartition, Range],
     known_sizes: Mapping[tuple[str, int], int],
-) -> dict[TopicPartition, tuple["Tally", int]]:
+) -> dict[TopicPartition, tuple[Tally, int]]:
     """Reads the headers in as many ranges as fit the limits. Returns each tally with the range's last stable offset."""
     from pykbroker.workbench.state.counting import Tally
 
@@ -237,7 +237,7 @@ def _affordable(spans: Offsets, known_sizes: Mapping[tuple[str, int], int]) -> l
     return partitions
 
 
-def _fetch_headers(kafka: Client, tallies: Mapping[TopicPartition, "Tally"], leaders: Offsets, stable: Offsets) -> None:
+def _fetch_headers(kafka: Client, tallies: Mapping[TopicPartition, Tally], leaders: Offsets, stable: Offsets) -> None:
     """Advances each tally to its offset in `stable`, which it lowers to the partition's last stable offset."""
     from pykbroker.workbench.client import fetch
     from pykbroker.workbench.state.counting import headers_of
@@ -325,7 +325,7 @@ def broker_configs(kafka: Client, names: list[str]) -> dict[str, str]:
     return {entry.name: entry.value for entry in entries if entry.name in names and entry.value}
 
 
-def _configs(kafka: Client, kind: "ConfigResourceType", name: str, keys: list[str] | None = None) -> list[Any]:
+def _configs(kafka: Client, kind: ConfigResourceType, name: str, keys: list[str] | None = None) -> list[Any]:
     """Returns the entries of DescribeConfigs. There are none if the broker lacks or rejects the request."""
     from pykbroker.workbench.client.admin import describe_configs
 

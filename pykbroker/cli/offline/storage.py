@@ -113,7 +113,7 @@ def _add_settings(parser: ArgumentParser) -> None:
     )
 
 
-def _load(options: Namespace) -> "BrokerConfig":
+def _load(options: Namespace) -> BrokerConfig:
     """Loads the node's config. Raises ConfigError."""
     import logging
 
@@ -155,7 +155,7 @@ def _format(options: Namespace) -> int:
     return 0
 
 
-def _formatter(options: Namespace, config: "BrokerConfig") -> "Formatter":
+def _formatter(options: Namespace, config: BrokerConfig) -> Formatter:
     """Validates the options and builds the Formatter. Raises ConfigError."""
     from pykbroker.broker.config.errors import ConfigError
     from pykbroker.broker.config.sources.environment import check_cluster_id
@@ -189,11 +189,11 @@ def _formatter(options: Namespace, config: "BrokerConfig") -> "Formatter":
         raise ConfigError(str(error)) from None
 
 
-def _directories(config: "BrokerConfig") -> list[str]:
+def _directories(config: BrokerConfig) -> list[str]:
     return sorted(all_directories(config))
 
 
-def _credentials(texts: Sequence[str], metadata_version: int) -> "list[Message]":
+def _credentials(texts: Sequence[str], metadata_version: int) -> list[Message]:
     """Parses the --add-scram values into metadata records. Raises ConfigError or InvalidCredential."""
     from pykbroker.broker.config.errors import ConfigError
     from pykbroker.broker.metadata.features import allows_scram
@@ -206,7 +206,7 @@ def _credentials(texts: Sequence[str], metadata_version: int) -> "list[Message]"
     return [parse(text) for text in texts]
 
 
-def _first_voters(options: Namespace, config: "BrokerConfig") -> "list[DynamicVoter] | None":
+def _first_voters(options: Namespace, config: BrokerConfig) -> list[DynamicVoter] | None:
     """Returns the initial voters of a dynamic quorum, or None if none are given.
 
     Raises ConfigError or InvalidVoters.
@@ -237,7 +237,7 @@ def _first_voters(options: Namespace, config: "BrokerConfig") -> "list[DynamicVo
     return None
 
 
-def _is_alone(config: "BrokerConfig") -> bool:
+def _is_alone(config: BrokerConfig) -> bool:
     """Returns whether this is a single node with no quorum settings and no controller listener."""
     from pykbroker.broker.config.listeners import controller_listeners
 
@@ -245,7 +245,7 @@ def _is_alone(config: "BrokerConfig") -> bool:
     return "controller" in config.process_roles and not has_quorum and not controller_listeners(config)
 
 
-def _own_voter(config: "BrokerConfig") -> "DynamicVoter":
+def _own_voter(config: BrokerConfig) -> DynamicVoter:
     """Returns this controller as a voter, with a new directory id. Raises ConfigError."""
     from pykbroker.broker.config.errors import ConfigError
     from pykbroker.broker.config.listeners import advertised_controller_listener
@@ -261,7 +261,7 @@ def _own_voter(config: "BrokerConfig") -> "DynamicVoter":
     return DynamicVoter(config.node_id, endpoint.host or "localhost", endpoint.port, Uuid.random())
 
 
-def format_fresh(config: "BrokerConfig", cluster_id: str) -> None:
+def format_fresh(config: BrokerConfig, cluster_id: str) -> None:
     """Formats unformatted directories with `cluster_id`. The only controller of a dynamic quorum is its voter.
 
     Raises ConfigError, LogDirError or OSError.
@@ -291,7 +291,7 @@ def format_fresh(config: "BrokerConfig", cluster_id: str) -> None:
         pass
 
 
-def _info(config: "BrokerConfig") -> int:
+def _info(config: BrokerConfig) -> int:
     """Prints each directory's ids. Returns 0 if all are formatted for the same node and cluster. Raises OSError."""
     from pykbroker.broker.log.directory.log_dir import LogDirError, read_meta_properties
     from pykbroker.broker.log.files import Files

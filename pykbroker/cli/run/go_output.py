@@ -16,7 +16,7 @@ class _Failure:
     indent: str  # of the test's log lines, and of its subtests' results
     package: str | None = None  # A test binary that is run without `go test` does not print it.
     log: list[str] = field(default_factory=list)
-    subtests: list["_Failure"] = field(default_factory=list)
+    subtests: list[_Failure] = field(default_factory=list)
 
 
 class GoOutput:

@@ -163,7 +163,7 @@ class ShakenKits(Kits):
         self.results: list[ShakenKit] = []
 
     @classmethod
-    def at(cls, mishap: str | None, place: int, clean: Sequence[CleanKit] = ()) -> "ShakenKits":
+    def at(cls, mishap: str | None, place: int, clean: Sequence[CleanKit] = ()) -> ShakenKits:
         """Gives the mishap to the kit at this place in the order of creation."""
         return cls(lambda birth: mishap if birth.place == place else None, clean)
 

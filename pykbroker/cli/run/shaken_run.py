@@ -74,7 +74,7 @@ class Run(NamedTuple):
             reason = "it did not exit after its tests"
         return f"was ended after {duration(self.outcome.seconds)}, because {reason}"
 
-    def seen_by(self, kit: ShakenKit | None) -> "Run":
+    def seen_by(self, kit: ShakenKit | None) -> Run:
         if kit is None:
             return self
         state, damage = with_program_errors(kit.state, kit.damage, kit.service, self.output)

@@ -279,7 +279,7 @@ class Decoder:
         self._latest[subject] = key, schema
         return schema
 
-    def _opened(self) -> "Source":
+    def _opened(self) -> Source:
         if self._source is None:
             from pykbroker.cli.schemas.sources import Source
 

@@ -46,7 +46,7 @@ class Location(NamedTuple):
     path: str
     authorization: str | None = None
     tls: tuple[tuple[str, str], ...] = ()
-    tokens: "Tokens | None" = None
+    tokens: Tokens | None = None
     headers: tuple[tuple[str, str], ...] = ()
     file: str | None = None
     proxy: Proxy | None = None
@@ -57,7 +57,7 @@ class Location(NamedTuple):
         return f"{self.scheme}://{self.host}{f':{self.port}' if self.port else ''}{self.path}"
 
 
-def find(options: Namespace, settings: dict[str, str], kafka: "Kafka | None" = None) -> Location:
+def find(options: Namespace, settings: dict[str, str], kafka: Kafka | None = None) -> Location:
     """Returns the registry of a command. `settings` come from --config. Raises Failure, such as NoRegistry.
 
     A command that writes records to `kafka` and their schemas to a registry must not do so in different environments.
@@ -86,7 +86,7 @@ def find(options: Namespace, settings: dict[str, str], kafka: "Kafka | None" = N
     return location
 
 
-def _check_one_cluster(options: Namespace, settings: dict[str, str], kafka: "Kafka | None") -> None:
+def _check_one_cluster(options: Namespace, settings: dict[str, str], kafka: Kafka | None) -> None:
     """Raises UncertainRegistry if the command changes the file's registry, and --bootstrap may name another cluster.
 
     A command that only reads the registry gets a warning.
@@ -109,7 +109,7 @@ def _check_one_cluster(options: Namespace, settings: dict[str, str], kafka: "Kaf
 
 
 def _with_bearer_settings(
-    location: Location, own: dict[str, str], settings: dict[str, str], kafka: "Kafka | None"
+    location: Location, own: dict[str, str], settings: dict[str, str], kafka: Kafka | None
 ) -> Location:
     """Adds the OAuth tokens and Confluent Cloud's headers. `own` has the registry's settings without their prefix."""
     source = own.get(_TOKEN_SOURCE, "").upper()

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 def types_of(
     kafka: Kafka, options: Namespace, topics: Collection[str], *, keys: bool, values: bool, is_writing: bool = False
-) -> "dict[str, TopicTypes]":
+) -> dict[str, TopicTypes]:
     """Returns the types of the topics that have any. `keys` and `values` say which are needed. Raises Failure.
 
     If the subject of a project's type cannot be read, only using that type fails. `is_writing` saves the requests for
@@ -41,7 +41,7 @@ def types_of(
     complete = cache(lambda own: _with_subject(kafka, options, own, is_writing))
     given = cache(lambda text: _given(kafka, options, text, is_writing))
 
-    def chosen(text: str | None, own: "DataType | None") -> "DataType | None":
+    def chosen(text: str | None, own: DataType | None) -> DataType | None:
         return given(text) if text else own and complete(own)
 
     types = {}
@@ -53,7 +53,7 @@ def types_of(
     return {topic: own for topic, own in types.items() if any(own)}
 
 
-def rules_of(kafka: Kafka, options: Namespace, topic: str) -> "WriteRules":
+def rules_of(kafka: Kafka, options: Namespace, topic: str) -> WriteRules:
     """Returns what the broker's project declares for the writers of the topic."""
     from pykbroker.workbench.serde.data_types import DeclaredShape, WriteRules
 
@@ -81,7 +81,7 @@ def _declared(kafka: Kafka, options: Namespace, topics: Collection[str], kind: s
     return {}
 
 
-def _given(kafka: Kafka, options: Namespace, text: str, is_writing: bool) -> "DataType | None":
+def _given(kafka: Kafka, options: Namespace, text: str, is_writing: bool) -> DataType | None:
     from pykbroker.cli.schemas.include_folders import with_include_folders
     from pykbroker.workbench.registry.transfer.files import FileError, read_type
     from pykbroker.workbench.serde.data_types import parse_type
@@ -100,7 +100,7 @@ def _given(kafka: Kafka, options: Namespace, text: str, is_writing: bool) -> "Da
     return declared
 
 
-def _with_subject(kafka: Kafka, options: Namespace, declared: "DataType", is_writing: bool) -> "DataType":
+def _with_subject(kafka: Kafka, options: Namespace, declared: DataType, is_writing: bool) -> DataType:
     if declared.kind != "subject":
         return declared
     from pykbroker.cli.schemas.rest import RESPONSE_TIMEOUT
@@ -113,7 +113,7 @@ def _with_subject(kafka: Kafka, options: Namespace, declared: "DataType", is_wri
             return declared.without_subject(str(failure))
 
 
-def _texts(source: "Source", declared: "DataType", is_writing: bool) -> "SchemaTexts":
+def _texts(source: Source, declared: DataType, is_writing: bool) -> SchemaTexts:
     """Returns the `texts` for the type of a subject. Raises Failure."""
     from pykbroker.cli.schemas.encoding import version_of
     from pykbroker.workbench.registry.errors import RegistryError

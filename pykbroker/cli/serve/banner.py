@@ -21,13 +21,13 @@ if TYPE_CHECKING:
 _TEMPORARY = "a temporary directory, deleted on exit (--ephemeral)"
 
 
-def kafka_name(release: "Release | None") -> str:
+def kafka_name(release: Release | None) -> str:
     if release is None:
         return f"Kafka {LATEST_KAFKA}"
     return f"Kafka {release.name if release.also else release}"
 
 
-def log_release(release: "Release") -> None:
+def log_release(release: Release) -> None:
     """Logs which release is served, unless the supervisor has done so."""
     if SETTINGS_REPORTED_VARIABLE not in os.environ:
         also = f", and also as Kafka {release.also} for older clients and settings" if release.also else ""

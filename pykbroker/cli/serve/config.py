@@ -30,9 +30,9 @@ class Start(NamedTuple):
     """One start of a broker. `options` has only what the parser defines."""
 
     options: Namespace
-    remembered: "Remembered | None"  # None unless `up` starts the broker
+    remembered: Remembered | None  # None unless `up` starts the broker
     checkout: str | None
-    project: "Project | None"
+    project: Project | None
     read_at_ns: int  # when the start began to read the project's files
     # --port, --http-port and --registry-port, before `up` has replaced each 0
     requested_ports: tuple[int | None, int | str | None, int | None] = (None, None, None)
@@ -44,7 +44,7 @@ class Start(NamedTuple):
         return self.remembered is not None and self.project is not None and os.path.exists(self.project.path)
 
 
-def read_start(options: Namespace, remembered: "Remembered | None", *, only_types: bool = False) -> Start:
+def read_start(options: Namespace, remembered: Remembered | None, *, only_types: bool = False) -> Start:
     """Finds the checkout, and calls read_project(). Raises ConfigError."""
     from pykbroker.workbench.project.location import find_checkout
 
@@ -80,7 +80,7 @@ def with_ports(start: Start) -> Start:
     return start._replace(kept_ports=use_kept_ports(options, start.remembered))
 
 
-def use_declared_ports(options: Namespace, project: "Project") -> dict[str, int]:
+def use_declared_ports(options: Namespace, project: Project) -> dict[str, int]:
     """Sets the declared ports that no option replaces, and returns them.
 
     --port 0 makes each a free one, so that a second checkout can run.
@@ -142,7 +142,7 @@ def _own_directory(start: Start) -> str | None:
     return own
 
 
-def project_config(start: Start, protocol: str = "PLAINTEXT") -> "BrokerConfig":
+def project_config(start: Start, protocol: str = "PLAINTEXT") -> BrokerConfig:
     settings = () if start.project is None else start.project.as_settings()
     return load_config(start.options, os.environ, protocol, settings, _own_directory(start))
 
@@ -151,9 +151,9 @@ def load_config(
     options: Namespace,
     environ: Mapping[str, str],
     protocol: str = "PLAINTEXT",
-    project: "Sequence[Setting]" = (),
+    project: Sequence[Setting] = (),
     own: str | None = None,
-) -> "BrokerConfig":
+) -> BrokerConfig:
     """Loads the config from all sources. Raises ConfigError.
 
     `protocol` is for the listener of --host and --port. `own` replaces the default data directory.
@@ -172,7 +172,7 @@ def _overrides(options: Namespace) -> list[str]:
     return [*data, *options.settings]
 
 
-def _listener(options: Namespace, environ: Mapping[str, str], protocol: str, project: "Sequence[Setting]") -> list[str]:
+def _listener(options: Namespace, environ: Mapping[str, str], protocol: str, project: Sequence[Setting]) -> list[str]:
     """Returns the settings for --port, --host, --tls and --user: one listener that replaces all configured ones.
 
     Without --tls and --user, a configured listener with TLS or SASL keeps its name, and so its protocol and settings.
@@ -208,7 +208,7 @@ def _listener(options: Namespace, environ: Mapping[str, str], protocol: str, pro
     return [*result, f"listeners={listener}"]
 
 
-def _protected(options: Namespace, environ: Mapping[str, str], project: "Sequence[Setting]") -> tuple[str, str] | None:
+def _protected(options: Namespace, environ: Mapping[str, str], project: Sequence[Setting]) -> tuple[str, str] | None:
     """Returns the name and the protocol of the listener that --port and --host keep. Raises ConfigError."""
     from pykbroker.broker.config.listeners import protected_listener
     from pykbroker.broker.config.parse import given
@@ -240,8 +240,8 @@ def _warn_listeners_ignored(written: str, listener: str) -> None:
 
 
 def _written(
-    file: str | None, environ: Mapping[str, str], settings: Sequence[str], project: "Sequence[Setting]"
-) -> "BrokerConfig | None":
+    file: str | None, environ: Mapping[str, str], settings: Sequence[str], project: Sequence[Setting]
+) -> BrokerConfig | None:
     """Returns the config without --host and --port. None if it is invalid, or if no file or variable has settings."""
     from pykbroker.broker.config.parse import load
     from pykbroker.broker.config.sources.environment import is_setting

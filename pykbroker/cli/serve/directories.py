@@ -79,7 +79,7 @@ def data_dir(text: str) -> str:
     return text
 
 
-def with_home(config: "BrokerConfig") -> "BrokerConfig":
+def with_home(config: BrokerConfig) -> BrokerConfig:
     """Returns the config with `~` expanded in log.dir, log.dirs and metadata.log.dir."""
     written = {name: config.texts[name] for name in _SETTINGS if "~" in config.texts.get(name, "")}
     if not written:

@@ -18,7 +18,7 @@ _VARIABLE = "PYKBROKER_HTTP_TOKEN"
 DEFAULT_PORT = 9080
 
 
-def open_port(options: Namespace, config: "BrokerConfig") -> "HttpPort | None":
+def open_port(options: Namespace, config: BrokerConfig) -> HttpPort | None:
     """Opens the HTTP port and the registry's own port. Returns None if neither is open.
 
     A failure to bind the default HTTP port is tolerated. Raises ConfigError or StartError.
@@ -45,7 +45,7 @@ def open_port(options: Namespace, config: "BrokerConfig") -> "HttpPort | None":
     return ports if ports.page or ports.registry_url else None
 
 
-def _usual_port(options: Namespace, config: "BrokerConfig") -> int:
+def _usual_port(options: Namespace, config: BrokerConfig) -> int:
     """Returns the default HTTP port, or 0 (any free port) with --port 0 or if a Kafka listener uses the default."""
     from pykbroker.broker.config.listeners import listeners
 

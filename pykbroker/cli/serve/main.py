@@ -72,8 +72,8 @@ def main(arguments: list[str]) -> int:
 
 def serve(
     options: Namespace,
-    remembered: "Remembered | None" = None,
-    on_failure: "Callable[[str, BindError | None], None]" = lambda *_: None,
+    remembered: Remembered | None = None,
+    on_failure: Callable[[str, BindError | None], None] = lambda *_: None,
 ) -> int:
     """Runs the broker with the parsed options, and returns the exit code.
 
@@ -100,7 +100,7 @@ def serve(
             return MISUSED
 
 
-def _starting(options: Namespace, remembered: "Remembered | None") -> AbstractContextManager[Start]:
+def _starting(options: Namespace, remembered: Remembered | None) -> AbstractContextManager[Start]:
     if options.snapshot is None:
         return nullcontext(with_ports(read_start(options, remembered)))
     from pykbroker.cli.serve.snapshot import start_of_copy
@@ -108,7 +108,7 @@ def _starting(options: Namespace, remembered: "Remembered | None") -> AbstractCo
     return start_of_copy(options)
 
 
-def _with_owner(taken: "BindError") -> "BindError":
+def _with_owner(taken: BindError) -> BindError:
     """Adds how to stop or use the broker that has the port, if it is one of this user's."""
     from pykbroker.broker.network.listener import BindError
     from pykbroker.cli.background.finding import stop_command
@@ -157,13 +157,13 @@ def _run(start: Start) -> int:
         if before_ready is not None:
             before_ready.describe_project(start, lambda: config, presence.holder)
 
-        def make_node(stored: "BrokerConfig") -> "OwnBroker | None":
+        def make_node(stored: BrokerConfig) -> OwnBroker | None:
             node = _with_http(options, stored, secured, before_ready)
             if node is not None and setup is not None:
                 node.on_logs_loaded = setup.on_logs_loaded
             return node
 
-        def on_ready(host: str, port: int, page: "Page | None" = None, registry_url: str | None = None) -> None:
+        def on_ready(host: str, port: int, page: Page | None = None, registry_url: str | None = None) -> None:
             if setup is not None:
                 setup.on_ready()
             announce = partial(_announce, config, host, port, page=page, registry_url=registry_url)
@@ -190,7 +190,7 @@ def _run(start: Start) -> int:
         return presence.exits_with(code)
 
 
-def _before_ready(options: Namespace, project: "Project | None", config: "BrokerConfig") -> "BeforeReady | None":
+def _before_ready(options: Namespace, project: Project | None, config: BrokerConfig) -> BeforeReady | None:
     """Checks the first topics, schemas and records. A controller takes only a project's settings."""
     from pykbroker.broker.config.errors import ConfigError
 
@@ -209,8 +209,8 @@ def _before_ready(options: Namespace, project: "Project | None", config: "Broker
 
 
 def _with_http(
-    options: Namespace, config: "BrokerConfig", secured: "Secured | None", before_ready: "BeforeReady | None"
-) -> "OwnBroker | None":
+    options: Namespace, config: BrokerConfig, secured: Secured | None, before_ready: BeforeReady | None
+) -> OwnBroker | None:
     """Returns the broker with its HTTP port, or None for a controller-only node. Raises ConfigError or StartError."""
     from pykbroker.broker.config.errors import ConfigError
     from pykbroker.cli.serve.http_port import open_port
@@ -260,13 +260,13 @@ def _run_cluster(start: Start) -> int:
 
 
 def _announce(
-    config: "BrokerConfig",
+    config: BrokerConfig,
     host: str,
     port: int,
     *,
     is_ephemeral: bool = False,
-    secured: "Secured | None" = None,
-    page: "Page | None" = None,
+    secured: Secured | None = None,
+    page: Page | None = None,
     registry_url: str | None = None,
     publish: Callable[[], None] = lambda: None,
 ) -> None:

@@ -33,7 +33,7 @@ class NodeSetup:
     The node must run with `config`, which includes the retention that it keeps from the last start.
     """
 
-    def __init__(self, config: "BrokerConfig", *, in_image: bool, prefers_project: bool = False) -> None:
+    def __init__(self, config: BrokerConfig, *, in_image: bool, prefers_project: bool = False) -> None:
         self._last = last_start.load(all_directories(config))
         self._named, self._kept = config, kept_settings(config, self._last)
         self.config = config.with_overrides(self._kept) if self._kept else config
@@ -84,7 +84,7 @@ class NodeSetup:
         values = (f"{name}={self._last[name]}" if name in self._last else f"no {name}" for name in names)
         return f"settings: {'; '.join(values)}"
 
-    def on_logs_loaded(self, broker: "Broker") -> None:
+    def on_logs_loaded(self, broker: Broker) -> None:
         self._broker, self._has_joined = broker, True
 
     def on_ready(self) -> None:
@@ -99,7 +99,7 @@ class NodeSetup:
         if len(self._directories) > 1:
             self._save([each for each in self._directories if not each.is_online or _may_have_records(each.path)])
 
-    def _save(self, directories: "Sequence[LogDirectory]") -> None:
+    def _save(self, directories: Sequence[LogDirectory]) -> None:
         ids = {DIRECTORY_IDS: ",".join(str(each.id) for each in directories)} if self._broker else {}
         last_start.save(all_directories(self.config), self._settings | ids)
 
@@ -114,7 +114,7 @@ def _may_have_records(directory: str) -> bool:
         return True
 
 
-def log_kept(config: "BrokerConfig", kept: Mapping[str, str], *, in_image: bool, prefers_project: bool) -> None:
+def log_kept(config: BrokerConfig, kept: Mapping[str, str], *, in_image: bool, prefers_project: bool) -> None:
     """Logs each setting that is added to `config` from an earlier start, and how to replace it.
 
     `prefers_project` is for `up`, which remembers --set, so that it would override later edits of the project.
@@ -134,7 +134,7 @@ def log_kept(config: "BrokerConfig", kept: Mapping[str, str], *, in_image: bool,
         )
 
 
-def warn_of_min_isr(config: "BrokerConfig", last: Mapping[str, str], image: "MetadataImage") -> None:
+def warn_of_min_isr(config: BrokerConfig, last: Mapping[str, str], image: MetadataImage) -> None:
     """Warns if the cluster's stored min.insync.replicas hides this start's setting, or the removal of the last one."""
     if config.has_zookeeper_setup or "min.insync.replicas" in {*config.texts, *last}:
         from pykbroker.broker.config.stored_min_isr import describe_override, stored_min_isr

@@ -218,7 +218,7 @@ def _topics(text: str) -> list[tuple[str, int | None]]:
     return topics
 
 
-def _user(text: str) -> "User":
+def _user(text: str) -> User:
     from pykbroker.cli.serve.users import user
 
     return user(text)

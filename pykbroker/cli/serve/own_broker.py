@@ -44,8 +44,8 @@ if TYPE_CHECKING:
 
 
 def schema_registration(
-    options: "Namespace", warn: Callable[[str], None]
-) -> "Callable[[Cluster], Awaitable[None]] | None":
+    options: Namespace, warn: Callable[[str], None]
+) -> Callable[[Cluster], Awaitable[None]] | None:
     """Reads the files of --schemas, and returns the function that registers them, or None. Raises ConfigError."""
     if options.schemas is None:
         return None
@@ -55,13 +55,13 @@ def schema_registration(
 
 
 def start_step(
-    options: "Namespace",
-    project: "Project | None",
-    config: "Callable[[], BrokerConfig]",
+    options: Namespace,
+    project: Project | None,
+    config: Callable[[], BrokerConfig],
     *,
     is_shared: bool = False,
     is_empty: bool = False,
-) -> "Callable[[Cluster], Awaitable[None]] | None":
+) -> Callable[[Cluster], Awaitable[None]] | None:
     """Checks the project, --topic and --schemas. Returns the step that applies them, or None. Raises ConfigError.
 
     With `is_empty`, it also checks the loads that a broker without data would reject.
@@ -89,7 +89,7 @@ def start_step(
     return partial(_apply, state, is_shared=is_shared)
 
 
-async def _apply(state: "StartState", cluster: "Cluster", *, is_shared: bool = False) -> None:
+async def _apply(state: StartState, cluster: Cluster, *, is_shared: bool = False) -> None:
     from pykbroker.workbench.admin.cluster import admit_clients
     from pykbroker.workbench.admin.project.applying import apply
     from pykbroker.workbench.admin.project.served import note_start
@@ -102,13 +102,13 @@ async def _apply(state: "StartState", cluster: "Cluster", *, is_shared: bool = F
     await cluster.brokers.call_all(admit_clients)
 
 
-def _old_levels(controller: "Controller") -> dict[str, int]:
+def _old_levels(controller: Controller) -> dict[str, int]:
     """Returns a new cluster's level of each feature that is lower in this one."""
     wanted = default_levels(first_metadata_version(controller.config))
     return {name: level for name, level in wanted.items() if controller.image.features.level(name) < level}
 
 
-def _warn_of_old_levels(controller: "Controller") -> None:
+def _warn_of_old_levels(controller: Controller) -> None:
     """Warns if the data is of an earlier release. A feature that is only switched off gets no warning."""
     stored = controller.image.features.metadata_version
     if stored < first_metadata_version(controller.config):
@@ -120,7 +120,7 @@ def _warn_of_old_levels(controller: "Controller") -> None:
         )
 
 
-async def _upgrade_features(controller: "Controller") -> None:
+async def _upgrade_features(controller: Controller) -> None:
     """Raises the feature levels to those of a new cluster, as `kafka-features upgrade` does. Raises StartError."""
     from pykbroker.broker.controller.feature_control import FeatureControl, Update
     from pykbroker.protocol.enums import UpgradeType
@@ -137,7 +137,7 @@ async def _upgrade_features(controller: "Controller") -> None:
     logging.getLogger("pykbroker.config").info("Raised the feature levels to %s", raised)
 
 
-def direct_advice(host: str, port: int, secured: "Secured | None") -> None:
+def direct_advice(host: str, port: int, secured: Secured | None) -> None:
     """Makes the commands in the log go to this broker. `port` is 0 until a free one has been chosen."""
     address = host_and_port("localhost" if host in WILDCARDS else host, port) if port else UNKNOWN_ADDRESS
     client_file = None
@@ -161,7 +161,7 @@ class BeforeReady:
     A StartError of the step stops the brokers, and is kept in `error`.
     """
 
-    def __init__(self, step: "Callable[[Cluster], Awaitable[None]] | None", *, upgrades_features: bool = False) -> None:
+    def __init__(self, step: Callable[[Cluster], Awaitable[None]] | None, *, upgrades_features: bool = False) -> None:
         self._step = step
         self._upgrades_features = upgrades_features
         self._is_copy = False
@@ -169,12 +169,12 @@ class BeforeReady:
         self.error: StartError | None = None
         self.on_cluster: Callable[[Cluster], None] = lambda _: None  # its owner calls this when it creates the cluster
 
-    def describe_project(self, start: "Start", config: "Callable[[], BrokerConfig]", holder: "Holder | None") -> None:
+    def describe_project(self, start: Start, config: Callable[[], BrokerConfig], holder: Holder | None) -> None:
         """Makes the cluster know what it was started from."""
         options, project = start.options, start.project
         self._is_copy = bool(start.copy)
 
-        def describe(cluster: "Cluster") -> None:
+        def describe(cluster: Cluster) -> None:
             from pykbroker.broker.config.sources.hosts import is_loopback
             from pykbroker.workbench.admin.project.served import ServedProject
 
@@ -193,9 +193,9 @@ class BeforeReady:
         self,
         owner: Stoppable,
         nursery: trio.Nursery,
-        cluster: "Callable[[], Cluster]",
+        cluster: Callable[[], Cluster],
         announce: Callable[[], None],
-        controller: "Controller | None" = None,
+        controller: Controller | None = None,
     ) -> None:
         """Calls `announce` after the step unless `owner` is stopping by then, or immediately if there is no step.
 
@@ -228,9 +228,9 @@ class OwnBroker:
 
     def __init__(
         self,
-        config: "BrokerConfig",
-        port: "HttpPort | None",
-        secured: "Secured | None",
+        config: BrokerConfig,
+        port: HttpPort | None,
+        secured: Secured | None,
         before_ready: BeforeReady | None = None,
     ) -> None:
         """`port` is None with --http-port off, which is how a supervisor starts its brokers."""
@@ -262,7 +262,7 @@ class OwnBroker:
         return self._first.stop_delay
 
     @property
-    def page(self) -> "Page | None":
+    def page(self) -> Page | None:
         return None if self._port is None else self._port.page
 
     @property
@@ -332,7 +332,7 @@ class OwnBroker:
         if (failure := self._before_ready.error or failure) is not None:
             raise failure
 
-    def cluster(self) -> "LocalCluster":
+    def cluster(self) -> LocalCluster:
         """Returns the broker as a LocalCluster, which is created on first use to keep the start fast."""
         if self._node is None:
             self._attach()

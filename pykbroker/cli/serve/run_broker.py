@@ -43,14 +43,14 @@ GC_THRESHOLDS = (50_000, 4, 100)
 
 
 def run(
-    config: "BrokerConfig",
+    config: BrokerConfig,
     *,
     ephemeral: bool = False,
     copy: str | None = None,
     cluster_id: str | None = None,
     stop_with_stdin: bool = False,
-    prepare: "Callable[[BrokerConfig], BrokerConfig] | None" = None,
-    make_node: "Callable[[BrokerConfig], OwnBroker | None]",
+    prepare: Callable[[BrokerConfig], BrokerConfig] | None = None,
+    make_node: Callable[[BrokerConfig], OwnBroker | None],
     on_ready: Callable[..., None],
     companions: Sequence[Callable[[], Awaitable[None]]] = (),
 ) -> int:
@@ -100,7 +100,7 @@ def run(
     return STOPPED
 
 
-def format_fresh_for(config: "BrokerConfig", cluster_id: str) -> None:
+def format_fresh_for(config: BrokerConfig, cluster_id: str) -> None:
     """Formats empty directories with `cluster_id`. Raises StartError."""
     from pykbroker.broker.config.errors import ConfigError
     from pykbroker.broker.log.directory.log_dir import LogDirError
@@ -113,7 +113,7 @@ def format_fresh_for(config: "BrokerConfig", cluster_id: str) -> None:
 
 
 @contextmanager
-def _storage(config: "BrokerConfig", ephemeral: bool, copy: str | None) -> "Iterator[BrokerConfig]":
+def _storage(config: BrokerConfig, ephemeral: bool, copy: str | None) -> Iterator[BrokerConfig]:
     """Yields the config, with a temporary data directory if `ephemeral` is true."""
     if not ephemeral:
         yield config
@@ -123,10 +123,10 @@ def _storage(config: "BrokerConfig", ephemeral: bool, copy: str | None) -> "Iter
 
 
 async def _run_until_signal(
-    config: "BrokerConfig",
+    config: BrokerConfig,
     on_ready: Callable[[str, int], None],
     stop_with_stdin: bool,
-    made: "OwnBroker | None",
+    made: OwnBroker | None,
     companions: Sequence[Callable[[], Awaitable[None]]],
 ) -> Exception | None:
     failure: Exception | None = None
@@ -150,14 +150,14 @@ async def _run_until_signal(
     return failure
 
 
-def _controller(config: "BrokerConfig", has_parent: bool) -> "ControllerNode":
+def _controller(config: BrokerConfig, has_parent: bool) -> ControllerNode:
     from pykbroker.broker.node.controller_node import ControllerNode
 
     # A parent, such as the ZooKeeper stand-in, chooses the order of the stops itself.
     return ControllerNode(config, waits_for_brokers=not has_parent, is_checked=True)
 
 
-def _private_port(broker: "OwnBroker", nursery: trio.Nursery) -> Callable[[list[str]], None]:
+def _private_port(broker: OwnBroker, nursery: trio.Nursery) -> Callable[[list[str]], None]:
     """Returns a function that opens the private port for `pykbroker why` or for the supervisor."""
     offer = partial(open_private_port, nursery, broker.cluster, page=broker.page)
     if HAS_SUPERVISOR not in os.environ:
@@ -182,7 +182,7 @@ class Stops:
     """Stops the node on a signal, on STOP_LINE, or at the end of standard input."""
 
     def __init__(
-        self, node: "OwnBroker | ControllerNode", everything: trio.CancelScope, *, is_watched: bool = False
+        self, node: OwnBroker | ControllerNode, everything: trio.CancelScope, *, is_watched: bool = False
     ) -> None:
         """`is_watched` means that the parent process kills this one if needed, so a second signal is ignored.
 
@@ -249,7 +249,7 @@ def freeze_startup_objects() -> None:
     gc.set_threshold(*GC_THRESHOLDS)
 
 
-def secured_by(options: "Namespace") -> "Secured | None":
+def secured_by(options: Namespace) -> Secured | None:
     """Returns the setup for --tls and --user, or None if neither is given. Raises ConfigError."""
     if not (options.tls or options.users):
         return None

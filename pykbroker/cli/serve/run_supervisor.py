@@ -130,7 +130,7 @@ def _warn_of_dropped(plan: Plan, merged: Mapping[str, Setting]) -> None:
         logging.getLogger("pykbroker.config").warning("%s", escaped(message))
 
 
-def _secure(plan: Plan, command_line: CommandLine, secured: "Secured") -> Plan:
+def _secure(plan: Plan, command_line: CommandLine, secured: Secured) -> Plan:
     """Returns the plan with TLS and SASL settings. All nodes share one CA and the same users. Raises ConfigError."""
     plan = plan._replace(protocol=secured.protocol)
     settings = given(command_line.config, os.environ, command_line.settings)
@@ -178,7 +178,7 @@ def _run(
     plan: Plan,
     command_line: CommandLine,
     options: Namespace,
-    secured: "Secured | None",
+    secured: Secured | None,
     before_ready: BeforeReady,
     presence: Presence,
     wanted_id: str | None,
@@ -206,7 +206,7 @@ def _run(
     supervisor: SupervisorLoop
 
     @cache
-    def get_cluster() -> "SupervisedCluster":
+    def get_cluster() -> SupervisedCluster:
         """Creates the SupervisedCluster on first use, such as by an HTTP client, to keep the start fast."""
         from pykbroker.workbench.supervisor.cluster_loop import SupervisedCluster
 
@@ -281,7 +281,7 @@ def _launcher() -> Iterator[Launcher]:
 
 
 async def _serve_http(
-    port: HttpPort, get_cluster: "Callable[[], SupervisedCluster]", announced: trio.Event, _: SupervisorLoop
+    port: HttpPort, get_cluster: Callable[[], SupervisedCluster], announced: trio.Event, _: SupervisorLoop
 ) -> None:
     await announced.wait()
     await port.serve(get_cluster)
@@ -301,10 +301,10 @@ def _announce(
     *,
     is_ephemeral: bool,
     publish: Callable[[Sequence[str], Page | None, str | None], None] = lambda *_: None,
-    secured: "Secured | None" = None,
+    secured: Secured | None = None,
     page: Page | None = None,
     registry_url: str | None = None,
-    release: "Release | None" = None,
+    release: Release | None = None,
 ) -> None:
     freeze_startup_objects()
     joined = ",".join(addresses)

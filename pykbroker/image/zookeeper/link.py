@@ -95,7 +95,7 @@ class Link:
         finally:
             self.socket.settimeout(timeout)
 
-    def splice(self, other: "Link") -> None:
+    def splice(self, other: Link) -> None:
         """Copies bytes in both directions until either connection ends."""
         self.socket.settimeout(None)
         other.socket.settimeout(None)
@@ -104,7 +104,7 @@ class Link:
         self._copy_to(other)
         back.join()
 
-    def _copy_to(self, other: "Link") -> None:
+    def _copy_to(self, other: Link) -> None:
         with suppress(OSError):  # both peers see the failure as a closed connection
             while data := self._reader.read1(_CHUNK_BYTES):
                 other.socket.sendall(data)

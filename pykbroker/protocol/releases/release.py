@@ -33,7 +33,7 @@ class Release:
     features: dict[str, int]  # the highest levels
     behaviours: frozenset[Behaviour]
     # The older release whose settings are also accepted. Only a release like LATEST_WITH_ZOOKEEPER has one.
-    also: "Release | None" = None
+    also: Release | None = None
 
     def __str__(self) -> str:
         return f"{self.name}-zookeeper" if self.is_zookeeper_mode and "kraft" in MODES[self.name] else self.name

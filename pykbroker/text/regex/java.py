@@ -102,7 +102,7 @@ class TooLarge(ValueError):
     """The library would need too much memory for a pattern."""
 
 
-def compile_java(pattern: str) -> "regex.Pattern[str]":
+def compile_java(pattern: str) -> regex.Pattern[str]:
     """Compiles a Java regular expression into an equivalent Python pattern. Raises ValueError with the reason."""
     try:
         text = _Translator(pattern).translate(_MAX_SIZE)

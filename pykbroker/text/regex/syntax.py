@@ -40,7 +40,7 @@ class Node(NamedTuple):
     """
 
     kind: str
-    children: "tuple[Node, ...]" = ()
+    children: tuple[Node, ...] = ()
     predicate: Predicate | None = None
     what: str = ""
     low: int = 0

@@ -3,7 +3,7 @@
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Concatenate, cast
 
 import trio
 
@@ -24,10 +24,8 @@ if TYPE_CHECKING:
     from pykbroker.broker.node.secured import Secured
     from pykbroker.workbench.admin.local.listener_security import ListenerSecurity
 
-T = TypeVar("T")
-P = ParamSpec("P")
-BrokerCall = Callable[Concatenate[LocalBroker, P], Awaitable[T]]
-Find = Callable[[], Coroutine[Any, Any, T | None]]  # returns None while the condition of a wait is false
+type BrokerCall[**P, T] = Callable[Concatenate[LocalBroker, P], Awaitable[T]]
+type Find[T] = Callable[[], Coroutine[Any, Any, T | None]]  # returns None while the condition of a wait is false
 MAX_REASONS = 10
 
 
@@ -107,7 +105,7 @@ class Cluster(HasParts, ABC):
 
     is_supervised = False  # true for `--brokers N`, where each broker is a process
 
-    def __init__(self, brokers: Brokers, nursery: trio.Nursery, secured: "Secured") -> None:
+    def __init__(self, brokers: Brokers, nursery: trio.Nursery, secured: Secured) -> None:
         super().__init__()
         self.brokers = brokers
         self.nursery = nursery
@@ -130,7 +128,7 @@ class Cluster(HasParts, ABC):
         brokers = () if (image := self._image()) is None else image.brokers.values()
         return sorted({broker.id for broker in brokers if not broker.fenced}.difference(self.brokers.ids))
 
-    def _image(self) -> "MetadataImage | None":
+    def _image(self) -> MetadataImage | None:
         return None if self.controller is None else self.controller.image
 
     @property
@@ -146,12 +144,12 @@ class Cluster(HasParts, ABC):
         """Returns the addresses of all brokers by listener name."""
 
     @abstractmethod
-    def listener_security(self) -> "list[ListenerSecurity]":
+    def listener_security(self) -> list[ListenerSecurity]:
         """Returns what clients need for each listener."""
 
     @property
     @abstractmethod
-    def controller(self) -> "Controller | None":
+    def controller(self) -> Controller | None:
         """The controller, which runs on this event loop. None for a single broker."""
 
     @abstractmethod
@@ -195,7 +193,7 @@ class Cluster(HasParts, ABC):
             await self.begin_test()
         return await function(self, **arguments)
 
-    def controller_for(self, purpose: str) -> "Controller":
+    def controller_for(self, purpose: str) -> Controller:
         """Returns the controller. Raises ValueError for a single broker."""
         if (controller := self.controller) is None:
             raise ValueError(f"{purpose} needs a cluster: use KafkaBroker(brokers=3) or the fixture kafka_cluster")

@@ -50,7 +50,7 @@ class Tenure(NamedTuple):
     first: dict[str, float]
     held: dict[str, float]
 
-    def merged(self, other: "Tenure") -> "Tenure":
+    def merged(self, other: Tenure) -> Tenure:
         earlier, later = sorted((self, other), key=lambda tenure: tenure.changed)
         return later._replace(is_whole=earlier.is_whole, connected=earlier.connected, first=later.first | earlier.first)
 
@@ -81,10 +81,10 @@ class Activity(NamedTuple):
     reached: dict[str, dict[str, int]]
 
     @classmethod
-    def empty(cls) -> "Activity":
+    def empty(cls) -> Activity:
         return cls({}, {}, {}, {}, {}, {}, {}, {}, {})
 
-    def add(self, other: "Activity") -> None:
+    def add(self, other: Activity) -> None:
         """Adds what another broker has seen."""
         for own, times in (
             (self.polled, other.polled),
@@ -106,15 +106,15 @@ class Activity(NamedTuple):
                 self.offsets[partition] = other.offsets[partition]
             known.update(spans)
 
-    def without(self, groups: Container[str]) -> "Activity":
+    def without(self, groups: Container[str]) -> Activity:
         """Returns a copy without the lookups of these groups, whose consumers read only other topics."""
         return self._replace(looked_up={group: time for group, time in self.looked_up.items() if group not in groups})
 
-    def of_open(self, connections: Container[str]) -> "Activity":
+    def of_open(self, connections: Container[str]) -> Activity:
         """Returns a copy in which any other connection still accounts for a rival, but never counts as a member's."""
         return self._counting(lambda _, connection: connection in connections)
 
-    def in_range(self, logs: Mapping[str, Offsets]) -> "Activity":
+    def in_range(self, logs: Mapping[str, Offsets]) -> Activity:
         """Works like of_open(), for the connections whose offset is in the partition's log."""
 
         def is_in_range(partition: str, connection: str) -> bool:
@@ -123,7 +123,7 @@ class Activity(NamedTuple):
 
         return self._counting(is_in_range)
 
-    def _counting(self, counts: Callable[[str, str], bool]) -> "Activity":
+    def _counting(self, counts: Callable[[str, str], bool]) -> Activity:
         fetched = {
             partition: {
                 name: (first, last if counts(partition, name) else -inf) for name, (first, last) in spans.items()

@@ -20,7 +20,7 @@ class Owner(Protocol):
     """The part of LocalCluster that a LocalBroker uses. `LocalCluster.of(local)` returns all of it."""
 
     nursery: trio.Nursery
-    nodes: "Nodes"
+    nodes: Nodes
     parts: dict[object, Any]
 
     async def begin_test(self) -> None: ...
@@ -32,14 +32,14 @@ class LocalBroker(HasParts):
     `node` and `cluster` outlive restarts, but not the process. Under `--brokers N`, `cluster` has only this broker.
     """
 
-    def __init__(self, node: "Node", cluster: Owner) -> None:
+    def __init__(self, node: Node, cluster: Owner) -> None:
         super().__init__()
         self.broker = node.broker
         self.node = node
         self.cluster = cluster
 
     @property
-    def client(self) -> "LocalClient":
+    def client(self) -> LocalClient:
         """Sends Kafka requests to the broker, bypassing faults and ACLs."""
         return self.node.client
 

@@ -28,7 +28,7 @@ class LocalClient:
     """The client of one broker. Use it only in the event loop's thread."""
 
     def __init__(
-        self, dispatcher: "Dispatcher", address: tuple[str, int], spread: Callable[[], Awaitable[None]]
+        self, dispatcher: Dispatcher, address: tuple[str, int], spread: Callable[[], Awaitable[None]]
     ) -> None:
         """`spread` returns when all brokers have the controller's latest metadata."""
         self._spread = spread
@@ -36,7 +36,7 @@ class LocalClient:
         self._clock = dispatcher.broker.clock
         self._session = Session(dispatcher, "PLAINTEXT", "PLAINTEXT", ("127.0.0.1", 0), address, NODE)
 
-    async def ask(self, request: "Message", version: int | None = None) -> Any:
+    async def ask(self, request: Message, version: int | None = None) -> Any:
         """Returns the response. The default `version` is the newest one."""
         key = request.API_KEY
         if version is None:

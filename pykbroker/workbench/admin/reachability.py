@@ -29,7 +29,7 @@ PROBE_TIMEOUT = 3.0  # seconds
 _PRE_VOTE_VERSION = 2
 
 
-async def check_nodes(broker: "Broker", skipped: Collection[int]) -> tuple[QuorumView | None, list[int]]:
+async def check_nodes(broker: Broker, skipped: Collection[int]) -> tuple[QuorumView | None, list[int]]:
     """Returns check_quorum(), and the unfenced brokers that do not respond. Brokers in `skipped` are not checked."""
     others = broker.image.brokers.keys() - {*skipped, broker.node_id}
     endpoints = {number: broker.endpoint_of(number) for number in others}
@@ -47,7 +47,7 @@ async def absence_note(local: LocalBroker, *, is_exiting: bool = False) -> str |
     return absence and describe_absence(absence, is_exiting=is_exiting)
 
 
-async def check_quorum(broker: "Broker") -> QuorumView | None:
+async def check_quorum(broker: Broker) -> QuorumView | None:
     """Returns the broker's view of the quorum, completed by a request to each voter, itself too.
 
     Returns None for an embedded lone voter. A leader does not count if it is unreachable or has lost its majority, even
@@ -72,7 +72,7 @@ async def check_quorum(broker: "Broker") -> QuorumView | None:
 
 
 async def _check_identity(
-    cluster_id: str, quorum: QuorumView, wrong: dict[int, str], number: int, channel: "NodeChannel"
+    cluster_id: str, quorum: QuorumView, wrong: dict[int, str], number: int, channel: NodeChannel
 ) -> None:
     """Adds a sentence to `wrong` if another node responds at a voter's address.
 
@@ -96,19 +96,19 @@ async def _check_identity(
         wrong[number] = f"The node at {channel}, the address of voter {number}, belongs to another cluster."
 
 
-async def _ask_versions(_number: int, channel: "NodeChannel") -> None:
+async def _ask_versions(_number: int, channel: NodeChannel) -> None:
     await channel.api_versions(timeout=PROBE_TIMEOUT)
 
 
 async def _probe_all(
-    broker: "Broker",
-    nodes: "Mapping[int, Endpoint | tuple[str, int] | None]",
+    broker: Broker,
+    nodes: Mapping[int, Endpoint | tuple[str, int] | None],
     errors: dict[int, str],
-    ask: "Callable[[int, NodeChannel], Awaitable[None]]" = _ask_versions,
+    ask: Callable[[int, NodeChannel], Awaitable[None]] = _ask_versions,
 ) -> None:
     """Calls `ask` for the nodes concurrently, and adds the failures to `errors`."""
 
-    async def probe(number: int, where: "Endpoint | tuple[str, int]") -> None:
+    async def probe(number: int, where: Endpoint | tuple[str, int]) -> None:
         channel = broker.connect(where, NodeClient.WHY.id(broker.node_id))
         try:
             await ask(number, channel)

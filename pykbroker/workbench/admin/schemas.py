@@ -94,7 +94,7 @@ async def register_import(cluster: Cluster, subject: str, body: dict[str, Any]) 
 async def latest_schema(cluster: Cluster, subject: str) -> LatestSchema:
     """Returns the id of the subject's latest version, and its text with those of its references."""
 
-    def read(state: "State") -> LatestSchema:
+    def read(state: State) -> LatestSchema:
         found = state.by_subject(subject)
         return LatestSchema(found.id, _texts(state, {found.id: state.version_at(found.subject, found.version)}))
 
@@ -106,7 +106,7 @@ async def type_texts(cluster: Cluster, declared: DataType) -> SchemaTexts:
     return await (await registry_with(cluster, declared.name)).read(lambda state: type_texts_in(state, declared))
 
 
-def type_texts_in(state: "State", declared: DataType) -> SchemaTexts:
+def type_texts_in(state: State, declared: DataType) -> SchemaTexts:
     """Returns the `texts` for the type of a subject. Raises ValueError."""
     from pykbroker.workbench.registry.subjects import DEFAULT_CONTEXT, within
 
@@ -127,7 +127,7 @@ async def schema_texts(cluster: Cluster, topic: str, keys: list[SchemaKey]) -> S
 
     Returns null if no schema was ever registered."""
 
-    def read(state: "State") -> SchemaTexts:
+    def read(state: State) -> SchemaTexts:
         versions: dict[Place, Version] = {}
         for key in keys:
             try:
@@ -151,7 +151,7 @@ async def encode_with(
     `option` is the caller's name for `message`.
     """
 
-    def read(state: "State") -> Any:
+    def read(state: State) -> Any:
         if isinstance(schema, str):
             return state.by_subject(schema)
         return state.by_id(schema, find_version(state, topic, schema).subject)
@@ -166,19 +166,19 @@ async def has_registry(cluster: Cluster) -> bool:
     return await cluster.brokers.call_any(topic_id, SCHEMAS_TOPIC) is not None
 
 
-async def registry_of(cluster: Cluster) -> "Registry":
+async def registry_of(cluster: Cluster) -> Registry:
     module = await in_thread(lambda: import_module("pykbroker.workbench.admin.registry"))
     registry: Registry = cluster.part(module.built_in)
     return registry
 
 
-async def registry_with(cluster: Cluster, subject: str) -> "Registry":
+async def registry_with(cluster: Cluster, subject: str) -> Registry:
     """Returns the registry, which has the subject if the project declares it. Raises ValueError."""
     await cluster.part(DeclaredSubjects).restore(subject)
     return await registry_of(cluster)
 
 
-def find_version(state: "State", topic: str, key: SchemaKey) -> "Version":
+def find_version(state: State, topic: str, key: SchemaKey) -> Version:
     """Returns a version with the id or GUID. Each context has its own ids, so the topic's subjects are preferred."""
     if isinstance(key, str):
         from pykbroker.workbench.registry.subjects import split
@@ -193,7 +193,7 @@ def find_version(state: "State", topic: str, key: SchemaKey) -> "Version":
     return state.version_with_id(key)
 
 
-def _texts(state: "State", versions: "dict[Place, Version]") -> SchemaTexts:
+def _texts(state: State, versions: dict[Place, Version]) -> SchemaTexts:
     from pykbroker.workbench.registry.subjects import within
 
     stored: dict[Place, StoredSchema] = {}

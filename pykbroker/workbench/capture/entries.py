@@ -34,7 +34,7 @@ class Place(NamedTuple):
     group: str | None = None
     transactional_id: str | None = None
 
-    def covers(self, other: "Place") -> bool:
+    def covers(self, other: Place) -> bool:
         return all(mine is None or mine == theirs for mine, theirs in zip(self, other, strict=True))
 
 
@@ -110,7 +110,7 @@ class Entries:
     `key_type` is the key type of a FindCoordinator request.
     """
 
-    def __init__(self, message: str, version: int, image: "MetadataImage", key_type: int = -1) -> None:
+    def __init__(self, message: str, version: int, image: MetadataImage, key_type: int = -1) -> None:
         self._message = message
         self._version = version
         self._image = image

@@ -200,7 +200,7 @@ def describe_configs(
     *,
     with_synonyms: bool = False,
     node_id: int | None = None,
-) -> "DescribeConfigsResult":
+) -> DescribeConfigsResult:
     """Returns the result for a resource, whose error code the caller checks. Does not retry."""
     from pykbroker.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResource
 
@@ -212,7 +212,7 @@ def describe_configs(
     return result
 
 
-def describe_all_configs(client: Client, kind: ConfigResourceType, names: list[str]) -> "list[DescribeConfigsResult]":
+def describe_all_configs(client: Client, kind: ConfigResourceType, names: list[str]) -> list[DescribeConfigsResult]:
     """Like describe_configs(), for several topics or one broker."""
     from pykbroker.protocol.messages.describe_configs import DescribeConfigsRequest, DescribeConfigsResource
 
@@ -225,7 +225,7 @@ def _broker_of(kind: ConfigResourceType, name: str) -> int | None:
     return int(name) if kind == ConfigResourceType.BROKER and name else None
 
 
-def describe_quorum(client: Client, node_id: int | None = None) -> "DescribeQuorumResponse":
+def describe_quorum(client: Client, node_id: int | None = None) -> DescribeQuorumResponse:
     """Returns the active controller's description of the metadata quorum. Does not retry."""
     from pykbroker.protocol.messages import describe_quorum as messages
 

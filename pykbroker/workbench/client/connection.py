@@ -47,7 +47,7 @@ class Connection:
     of its latest response (KIP-219), so timeouts begin after it. `on_throttle` gets the time at which it ends.
     """
 
-    def __init__(self, host: str, port: int, security: "Security", client_id: str, timeout: float) -> None:
+    def __init__(self, host: str, port: int, security: Security, client_id: str, timeout: float) -> None:
         """Connects, and waits up to `timeout` seconds for each step. Raises ClientError."""
         self.address = host_and_port(host, port)
         self.client_id = client_id
@@ -182,7 +182,7 @@ class Connection:
         self.close()
         return (NoResponse if isinstance(cause, TimeoutError) else ConnectionFailed)(self.address, cause)
 
-    def _start_tls(self, context: "ssl.SSLContext", host: str) -> None:
+    def _start_tls(self, context: ssl.SSLContext, host: str) -> None:
         import ssl
 
         try:
@@ -202,7 +202,7 @@ class Connection:
             raise BrokerError(response.error_code)
         self.versions = {api.api_key: (api.min_version, api.max_version) for api in response.api_keys}
 
-    def _authenticate(self, security: "Security", timeout: float) -> None:
+    def _authenticate(self, security: Security, timeout: float) -> None:
         from pykbroker.protocol.messages.sasl_authenticate import SaslAuthenticateRequest
         from pykbroker.protocol.messages.sasl_handshake import SaslHandshakeRequest
 

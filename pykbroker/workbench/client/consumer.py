@@ -18,7 +18,7 @@ POLL_SECONDS = 0.2
 class Consumer(Reader):
     """A Reader that can get its partitions from a group. Call join() whenever `needs_join` is true."""
 
-    member: "GroupMember | None" = None
+    member: GroupMember | None = None
     _is_assigned = False
 
     @property

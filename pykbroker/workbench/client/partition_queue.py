@@ -30,7 +30,7 @@ class Batch:
     def memory(self) -> int:
         return self.size + len(self.records) * _MEMORY_PER_RECORD
 
-    def halves(self) -> tuple["Batch", "Batch"]:
+    def halves(self) -> tuple[Batch, Batch]:
         first, second, middle = Batch(self.created_at), Batch(self.created_at), len(self.records) // 2
         first.records, second.records = self.records[:middle], self.records[middle:]
         first.lines, second.lines = self.lines[:middle], self.lines[middle:]

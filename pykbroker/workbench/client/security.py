@@ -38,7 +38,7 @@ class Security:
             self.user, self._password = login(settings)
         self.tls = tls_context(settings) if "SSL" in self.protocol else None
 
-    def steps(self) -> "Steps":
+    def steps(self) -> Steps:
         """Starts the SASL exchange for one connection. Raises LoginFailed if there is no OAuth token."""
         from pykbroker.broker.security.sasl.client import log_in, present_token
         from pykbroker.broker.security.sasl.jaas import LoginModule

@@ -40,7 +40,7 @@ def login(settings: Mapping[str, str]) -> tuple[str, str]:
     return given["username"], given["password"]
 
 
-def tls_context(settings: Mapping[str, str]) -> "ssl.SSLContext":
+def tls_context(settings: Mapping[str, str]) -> ssl.SSLContext:
     """Builds the TLS context. Java key and trust stores are read with the broker's own code. Raises InvalidSettings."""
     from pykbroker.broker.config.broker_config import BrokerConfig
     from pykbroker.broker.config.errors import ConfigError

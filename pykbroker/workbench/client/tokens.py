@@ -115,7 +115,7 @@ class ClientCredentials(NamedTuple):
     secret: str
     parameters: dict[str, str]
     encodes_header: bool
-    tls: "ssl.SSLContext | None"
+    tls: ssl.SSLContext | None
     tls_advice: str
     timeout: float
     uses_proxy: bool = False

@@ -29,7 +29,7 @@ class Layout(NamedTuple):
     leaders: dict[int, int]
 
     @classmethod
-    def of(cls, topic: MetadataResponseTopic) -> "Layout":
+    def of(cls, topic: MetadataResponseTopic) -> Layout:
         leaders = {entry.partition_index: entry.leader_id for entry in topic.partitions if entry.leader_id >= 0}
         return cls(topic.topic_id, len(topic.partitions), leaders)
 

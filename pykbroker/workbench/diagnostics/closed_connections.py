@@ -33,7 +33,7 @@ class ClosedConnections:
     def __iter__(self) -> Iterator[ConnectionHistory]:
         return iter(self._sizes)
 
-    def take_over(self, earlier: "ClosedConnections") -> None:
+    def take_over(self, earlier: ClosedConnections) -> None:
         self.dropped_at, self.work_dropped_at = earlier.dropped_at, earlier.work_dropped_at
         for history in earlier:
             self.add(history)

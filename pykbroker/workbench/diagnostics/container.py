@@ -14,7 +14,7 @@ _ADDED_BY_IMAGE = "PLAINTEXT_29092"  # see image/confluent_local.py
 _SERVED_DIRECTORIES: set[str] = set()
 
 
-def mark_as_served(config: "BrokerConfig") -> None:
+def mark_as_served(config: BrokerConfig) -> None:
     """Marks the broker of `pykbroker serve`, because kits share its environment and bind to localhost on purpose.
 
     The data directories identify that broker across its restarts.
@@ -22,7 +22,7 @@ def mark_as_served(config: "BrokerConfig") -> None:
     _SERVED_DIRECTORIES.update(log_directories(config))
 
 
-def unreachable_listeners(config: "BrokerConfig") -> "list[Endpoint]":
+def unreachable_listeners(config: BrokerConfig) -> list[Endpoint]:
     if not hosts.has_clients_outside_container() or _SERVED_DIRECTORIES.isdisjoint(log_directories(config)):
         return []
     listeners = client_listeners(config)

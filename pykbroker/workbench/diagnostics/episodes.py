@@ -29,7 +29,7 @@ class Episode:
     def is_certain(self) -> bool:
         return self.count >= self.finding.times and self.latest - self.first >= self.finding.after
 
-    def shares_a_name(self, other: "Episode") -> bool:
+    def shares_a_name(self, other: Episode) -> bool:
         own, theirs = self.finding, other.finding
         if own.group is not None and theirs.group is not None:
             return own.group == theirs.group

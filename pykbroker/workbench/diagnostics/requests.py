@@ -52,7 +52,7 @@ class SampledRequest(Exchange):
     """
 
     is_busy = False
-    fetch_offsets: "FetchOffsets | None" = None  # the cached result of fetch_positions.requested_offsets
+    fetch_offsets: FetchOffsets | None = None  # the cached result of fetch_positions.requested_offsets
 
     def __init__(self, arrival: Arrival) -> None:
         super().__init__(arrival)
@@ -77,7 +77,7 @@ class SampledRequest(Exchange):
         return None if len(self.head) < self.request_bytes else super().request
 
     @cached_property
-    def query(self) -> "FetchQuery | None":
+    def query(self) -> FetchQuery | None:
         """Returns the decoded Fetch request, or None if it is large or malformed. It is cheaper than `request`."""
         from pykbroker.protocol.fast_fetch_request import decode_repeated_fetch_request
 

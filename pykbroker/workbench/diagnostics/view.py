@@ -29,7 +29,7 @@ _MAX_HEADERS = 2000  # batch headers that has_records() may read
 class SampledFetch(NamedTuple):
     """The partitions and offsets of a Fetch request. The next request of its connection is compared with it."""
 
-    partitions: "dict[Row, TopicPartition]"
+    partitions: dict[Row, TopicPartition]
     offsets: dict[TopicPartition, int]
 
 
@@ -39,7 +39,7 @@ class View:
     `incomplete_at` is when the journal last dropped an event.
     """
 
-    def __init__(self, broker: "Services", now: float, started_at: float, incomplete_at: float) -> None:
+    def __init__(self, broker: Services, now: float, started_at: float, incomplete_at: float) -> None:
         self.broker = broker
         self.now = now
         self.started_at = started_at

@@ -51,7 +51,7 @@ class Why:
     Each of `listeners` is called when a problem is reported and when it ends.
     """
 
-    def __init__(self, broker: "Services", where: "Callable[[int], Endpoint | None]", connect: "Connect") -> None:
+    def __init__(self, broker: Services, where: Callable[[int], Endpoint | None], connect: Connect) -> None:
         self.journal = Journal(broker.clock)
         self.closed_connections = ClosedConnections()
         self.sampler = Sampler(self.journal, self.closed_connections)
@@ -72,7 +72,7 @@ class Why:
         self._absence: Absence | None = None
         collect_bugs()
 
-    def continue_account(self, earlier: "Why") -> None:
+    def continue_account(self, earlier: Why) -> None:
         """Keeps the recent clients and the events of this node's previous run in the same process."""
         self.closed_connections.take_over(earlier.closed_connections)
         self._earlier_start = earlier.account_start
@@ -114,7 +114,7 @@ class Why:
             timeout = broker.config.broker_session_timeout_ms / 1000
             self._attendance = Attendance(image, broker.node_id, broker.clock.monotonic(), timeout)
 
-    def absence(self) -> "Absence | None":
+    def absence(self) -> Absence | None:
         """Returns the partitions that wait only for brokers that have not returned since the start, if any do."""
         if self._attendance is None:
             return None
@@ -137,7 +137,7 @@ class Why:
 
             LOG.warning("%s", describe_absence(self._absence))
 
-    def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> None:
+    def on_metadata_update(self, delta: MetadataDelta, image: MetadataImage) -> None:
         """Records changes of topics in the journal, so that they are ordered with the requests."""
         if deleted := tuple(topic.name for topic in islice(delta.deleted_topics.values(), MAX_TOPICS)):
             self.journal.note(TopicsDeleted(deleted))
@@ -214,7 +214,7 @@ class Why:
             for episode in self._diagnosis.episodes.settle(view.now):
                 self._report(episode)
 
-    async def _saved_copies(self) -> "list[SavedCopy]":
+    async def _saved_copies(self) -> list[SavedCopy]:
         """Returns the copies in the data directories. The rules do no I/O, so they cannot search themselves."""
         from pykbroker.broker.config.directories import metadata_directory
         from pykbroker.broker.log.directory.saved_copies import CopyFinder
@@ -253,7 +253,7 @@ class Why:
         if not all(isinstance(entry, (SampledRequest, SampledResponse, Closed)) for _, entry in self.journal.entries):
             await self._sweep()
 
-    def view(self) -> "View":
+    def view(self) -> View:
         from pykbroker.workbench.diagnostics.view import View
 
         view = View(self._broker, self._broker.clock.monotonic(), self.started_at, self.journal.incomplete_at)
@@ -271,7 +271,7 @@ class Why:
         episodes = [] if self._diagnosis is None else self._diagnosis.episodes.open()
         return [self._event(episode) for episode in episodes if episode.id or episode.count >= episode.finding.times]
 
-    def ended_problems(self) -> "list[EndedProblem]":
+    def ended_problems(self) -> list[EndedProblem]:
         """Returns the reported problems that have ended, with times on the broker's monotonic clock."""
         from pykbroker.workbench.diagnostics.clients.model import EndedProblem
 
@@ -292,7 +292,7 @@ class Why:
         failed_at = {} if self._diagnosis is None else self._diagnosis.failed_at
         return [name for name, at in failed_at.items() if at >= since]
 
-    def _event(self, episode: "Episode") -> Event:
+    def _event(self, episode: Episode) -> Event:
         clock, finding = self._broker.clock, episode.finding
         self.journal.wall_times.observe(clock.monotonic(), clock.wall_ms())
         began = round(self.journal.wall_times.of(episode.first), 3)
@@ -300,7 +300,7 @@ class Why:
         names = finding.group, finding.topic, finding.client
         return Event(episode.id, episode.rule, finding.text, *state, *names, episode.is_cured)
 
-    def _report(self, episode: "Episode") -> None:
+    def _report(self, episode: Episode) -> None:
         event = self._event(episode)
         if not is_unrelated_test_running():  # the line would appear in that test's caplog
             self._log(event)
@@ -316,20 +316,20 @@ class Why:
             LOG.info("%s", ending_line(event.text, is_resolved=event.resolved))
 
 
-def _extents_of(copies: "list[SavedCopy]") -> "dict[str, Extent | None]":
+def _extents_of(copies: list[SavedCopy]) -> dict[str, Extent | None]:
     from pykbroker.broker.log.inspection.copy_content import extent_of
 
     return {copy.path: extent_of(copy) for copy in copies}
 
 
-def _load_rules() -> "Diagnosis":
+def _load_rules() -> Diagnosis:
     import pykbroker.broker.coordinator.services_loop  # noqa: F401 (the rules read the coordinators, which start on first use)
     from pykbroker.workbench.diagnostics.diagnosis import Diagnosis, all_rules
 
     return Diagnosis(all_rules())
 
 
-def _load_querier() -> "type[Querier]":
+def _load_querier() -> type[Querier]:
     from pykbroker.workbench.diagnostics.remote.queries_loop import Querier
 
     return Querier

@@ -94,7 +94,7 @@ class Connection:
         connect_timeout: float,
         response_timeout: float,
         tls: SSLContext | None = None,
-        proxy: "Proxy | None" = None,
+        proxy: Proxy | None = None,
     ) -> None:
         """Raises OSError if the proxy's URL is invalid."""
         self._response_timeout = response_timeout

@@ -22,7 +22,7 @@ from pykbroker.system.processes import create_private
 from pykbroker.system.runtime import lasting_folder, read_only_folder, runtime_folder
 
 _CARD = ".card"
-_own: "dict[str, Publication]" = {}  # by name. A process cannot test its own locks
+_own: dict[str, Publication] = {}  # by name. A process cannot test its own locks
 _changing = threading.RLock()  # each kit may publish a file, from its own thread
 
 

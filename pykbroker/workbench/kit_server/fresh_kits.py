@@ -131,7 +131,7 @@ class KitDefaults(NamedTuple):
     options: Options = Options()
     preparations: Sequence[Callable[[LocalCluster], Awaitable[None]]] = ()
 
-    def of_unnamed(self) -> "KitDefaults":
+    def of_unnamed(self) -> KitDefaults:
         """Returns the defaults of a kit without a name, which gets only the Kafka version and the timing."""
         timing = with_timing({}, self.options.settings.get(KAFKA_TIMING))
         return KitDefaults(Options(timing, version=self.options.version))
@@ -289,7 +289,7 @@ class FreshKits:
                 await trio.to_thread.run_sync(link.close, limiter=self._threads)
 
 
-def _chosen(options: KitOptions, defaults: Options, project: "Project | None") -> Options:
+def _chosen(options: KitOptions, defaults: Options, project: Project | None) -> Options:
     """Checks the caller's options, and adds the defaults to them. Raises ValueError or ConfigError."""
     settings, topics = as_texts(options.settings), as_topics(options.topics)
     version = defaults.version if options.version is None else options.version

@@ -24,7 +24,7 @@ class _LazyRoutes:
         self._loading = trio.Lock()
         self._loaded: AllRoutes | None = None
 
-    async def _load(self) -> "AllRoutes":
+    async def _load(self) -> AllRoutes:
         if self._loaded is None:
             async with self._loading:
                 module = await trio.to_thread.run_sync(import_module, "pykbroker.workbench.kit_server.all_routes")

@@ -129,7 +129,7 @@ class SavedRecords(Content):
 
     def __init__(
         self,
-        saved: "SavedTopic",
+        saved: SavedTopic,
         options: LoadOptions,
         rules: WriteRules,
         front_end: FrontEnd,

@@ -46,10 +46,10 @@ def new_topic(name: str, rules: WriteRules) -> NewTopic:
 class Lookups(Protocol):
     """The read-only queries that a load sends to the cluster. All methods block."""
 
-    def read_keys(self, keys: "TargetKeys") -> None:
+    def read_keys(self, keys: TargetKeys) -> None:
         """Gives `keys` the topic's newest records, if it exists. Sets `keys.problem` if they cannot be read."""
 
-    def with_registry[T](self, function: "Callable[[Call], T]") -> T:
+    def with_registry[T](self, function: Callable[[Call], T]) -> T:
         """Runs a function that makes REST calls. They raise NoRegistry if there is no registry."""
 
     def holds(self, topic: str, record: NewRecord) -> bool:

@@ -50,7 +50,7 @@ class ForeignIds:
                     firsts.update({use: record for use in uses.samples if use not in firsts})
             yield record
 
-    def check(self, lookups: "Lookups") -> None:
+    def check(self, lookups: Lookups) -> None:
         """Raises ValueError unless each id has the dump's GUID here, or this cluster still has its first record."""
         for role in self._saved.encoded.plain_roles:
             self._check_plain(role, lookups)
@@ -72,7 +72,7 @@ class ForeignIds:
         """A declared type explains the first bytes. Otherwise an id with a GUID in the dump always counts."""
         return use.is_in_header or (use.role not in self._typed_roles and (use.is_likely or use.key in self._stated))
 
-    def _doubts(self, suspects: list[Use], call: "Call") -> dict[Use, str]:
+    def _doubts(self, suspects: list[Use], call: Call) -> dict[Use, str]:
         """Returns the ids that the registry does not confirm, each with the reason."""
         from pykbroker.workbench.registry.transfer.guids import guid_of
 
@@ -93,7 +93,7 @@ class ForeignIds:
                     self.missing.add(str(use.key))
         return doubts
 
-    def _check_plain(self, role: str, lookups: "Lookups") -> None:
+    def _check_plain(self, role: str, lookups: Lookups) -> None:
         """Raises ValueError if the topic has a subject for data that the dump's tool may have decoded."""
         from pykbroker.workbench.registry.rest import path_of
         from pykbroker.workbench.registry.transfer.calls import NoRegistry, find

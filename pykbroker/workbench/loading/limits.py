@@ -60,7 +60,7 @@ class Extent(NamedTuple):
     partition_bytes: int = 0
 
     @classmethod
-    def of_times(cls, records: Iterable[NewRecord]) -> "Extent":
+    def of_times(cls, records: Iterable[NewRecord]) -> Extent:
         """Returns the extent of the timestamps alone."""
         oldest, newest = NO_LIMIT, -1
         for record in records:
@@ -102,12 +102,12 @@ class Limits:
         self._max_kept_age = retention - expiry_margin_ms(retention) + advanced_ms
 
     @classmethod
-    def of(cls, config: "TopicConfig") -> "Limits":
+    def of(cls, config: TopicConfig) -> Limits:
         from pykbroker.broker.config.types import to_text  # the commands start faster without the tables of configs
 
         return cls({name: to_text(config.get(name)) for name in _NAMES if name in config.TABLE})
 
-    def changed(self, configs: Mapping[str, str]) -> "Limits":
+    def changed(self, configs: Mapping[str, str]) -> Limits:
         return Limits({**self.configs, **configs}, self.advanced_ms)
 
     def after_filling(self, settings: Mapping[str, str], *, now: bool) -> dict[str, str | None]:

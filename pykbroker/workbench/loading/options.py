@@ -13,6 +13,6 @@ class LoadOptions(NamedTuple):
     partitioner: str | None = None
 
     @classmethod
-    def of(cls, given: object) -> "LoadOptions":
+    def of(cls, given: object) -> LoadOptions:
         """Takes the attributes of the same names from parsed arguments or a project's declaration."""
         return cls(*(getattr(given, name) for name in cls._fields))

@@ -69,7 +69,7 @@ def read_saved(
         return None
     used: list[Encoder | None] = []
 
-    def noting(topic: str) -> "tuple[Encoder | None, Encoder | None]":
+    def noting(topic: str) -> tuple[Encoder | None, Encoder | None]:
         used.extend(chosen := encoders(topic))
         return chosen
 
@@ -89,7 +89,7 @@ def _stream(
 
 
 def read_records(
-    file: RecordsFile, warn: Warn, values: "Encoder | None" = None, keys: "Encoder | None" = None
+    file: RecordsFile, warn: Warn, values: Encoder | None = None, keys: Encoder | None = None
 ) -> Iterator[NewRecord]:
     """Yields the records of a file that `produce` reads. Errors and warnings start with its path. Raises ProjectError.
 

@@ -46,7 +46,7 @@ class Content(NamedTuple):
     def contract(self) -> Contract:
         return self.metadata if self.metadata_json else None, self.rule_set if self.rule_set_json else None
 
-    def with_contract(self, metadata: Json | None, rule_set: Json | None) -> "Content":
+    def with_contract(self, metadata: Json | None, rule_set: Json | None) -> Content:
         texts = ("" if part is None else compact_json(part) for part in (metadata, rule_set))
         return Content(self.schema_type, self.text, self.references, *texts)
 

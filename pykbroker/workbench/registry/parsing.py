@@ -36,7 +36,7 @@ class Parser:
         self._cache: OrderedDict[_Key, _Parsed] = OrderedDict()
         self._cached_length = 0
 
-    def copy(self, find: Callable[[str, int], Version | None]) -> "Parser":
+    def copy(self, find: Callable[[str, int], Version | None]) -> Parser:
         other = Parser(find)
         with self._lock:
             other._cache, other._cached_length = self._cache.copy(), self._cached_length

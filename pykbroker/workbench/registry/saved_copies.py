@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 LOG = get_logger("pykbroker.registry")
 
 
-def is_interrupted_write(copy: SavedCopy, log: "UnifiedLog") -> bool:
+def is_interrupted_write(copy: SavedCopy, log: UnifiedLog) -> bool:
     """Returns whether the registry may go on without the copy's records.
 
     Each in-sync replica flushes a schema before it is acknowledged, so a clean election loses none.

@@ -58,7 +58,7 @@ class SpellingIndex:
                 waiting.pop()
             return index.get(content, ())
 
-    def copy(self) -> "SpellingIndex":
+    def copy(self) -> SpellingIndex:
         """Returns a copy without waiting. It starts empty if a search is running."""
         other = SpellingIndex()
         if self._lock.acquire(blocking=False):

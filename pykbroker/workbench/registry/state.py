@@ -64,7 +64,7 @@ class State:
         self._referrers: dict[Place, Places] = {}
         self._other_spellings: dict[Key, set[bytes]] = {}
 
-    def copy(self) -> "State":
+    def copy(self) -> State:
         """Returns a state that can replay further records while other threads still read this one."""
         other = State(self.default_level)
         other.configs, other.modes = dict(self.configs), dict(self.modes)

@@ -74,7 +74,7 @@ class Schema(ABC):
 
     @classmethod
     @abstractmethod
-    def parse(cls, text: str, references: Mapping[str, "Schema"], *, is_new: bool = True) -> Self:
+    def parse(cls, text: str, references: Mapping[str, Schema], *, is_new: bool = True) -> Self:
         """Parses `text`. `references` has the direct references by name. Raises SchemaError.
 
         A stored schema is parsed with `is_new` false, which tolerates faults such as a wrong default.

@@ -30,7 +30,7 @@ class CellType(NamedTuple):
     symbols: Collection[str] = ()
     adapt: Callable[[Any], Any] | None = None
     scale: int | None = None
-    inner: "Callable[[], Columns] | None" = None
+    inner: Callable[[], Columns] | None = None
     labels: Collection[str] = ()
     nanos: int = 0
 

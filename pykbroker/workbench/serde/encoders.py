@@ -38,7 +38,7 @@ _DECLARED = Choice()
 class SchemaSource(Protocol):
     """Looks up the schemas for one topic. The methods raise ValueError, or the front end's own error."""
 
-    def registered(self, schema: str | int) -> "Encoder":
+    def registered(self, schema: str | int) -> Encoder:
         """Returns the encoder of a subject's latest schema, or of the schema with an id."""
 
     def typed(self, *, values: bool, keys: bool) -> Encoders:
@@ -50,7 +50,7 @@ def type_encoders(types: TopicTypes, *, values: bool, keys: bool) -> Encoders:
     return _of_type(types.value if values else None), _of_type(types.key if keys else None)
 
 
-def _of_type(declared: DataType | None) -> "Encoder | None":
+def _of_type(declared: DataType | None) -> Encoder | None:
     if declared is None:
         return None
     from pykbroker.workbench.serde.schema_records import Encoder
@@ -106,7 +106,7 @@ def subject_for(value: object, named: str | None, declared: str | None) -> str |
     return None if isinstance(value, str | bytes | bytearray | memoryview | None) else declared
 
 
-def encode_given(encoder: "Encoder", value: object, role: str) -> bytes:
+def encode_given(encoder: Encoder, value: object, role: str) -> bytes:
     """Encodes a key or value of the kit's produce(). `role` is "key" or "value", for the message. Raises DataError."""
     try:
         return encoder.encode(value)
@@ -127,7 +127,7 @@ def _chosen(source: SchemaSource, rules: WriteRules, values: Choice, keys: Choic
 
 def _registered(
     source: SchemaSource, choice: Choice, declared: Choice, front_end: FrontEnd, prefix: str
-) -> "Encoder | None":
+) -> Encoder | None:
     option, is_default = front_end.name(f"{prefix}message"), choice.schema is None
     schema = (None if choice.skips_declared or choice.is_raw else declared.schema) if is_default else choice.schema
     if schema is None:

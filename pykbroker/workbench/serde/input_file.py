@@ -69,7 +69,7 @@ class InputReader:
     `table` is set when a CSV file has been read to its end."""
 
     def __init__(
-        self, form: InputFormat, options: ReadOptions, values: "Encoder | None" = None, keys: "Encoder | None" = None
+        self, form: InputFormat, options: ReadOptions, values: Encoder | None = None, keys: Encoder | None = None
     ) -> None:
         self._form, self._options = form, options
         self._values, self._keys = _value_encoder(values, options), _value_encoder(keys, options)
@@ -218,7 +218,7 @@ class InputReader:
                     f"input has none; {self._plain_advice(self._values)}"
                 )
 
-    def _plain_advice(self, values: "ValueEncoder") -> str:
+    def _plain_advice(self, values: ValueEncoder) -> str:
         options, types = self._options, values.columns.whole.types
         if not types or any(each.kind not in ("object", "null") for each in types):
             return f"use {options.setting('input', 'lines')} for plain values"
@@ -235,7 +235,7 @@ class InputReader:
         return f"choose No schema ({raw})" if front_end.syntax == "form" else f"use {raw}"
 
     def _lines(self, file: File) -> Iterator[NewRecord]:
-        def encoded(encoder: "ValueEncoder | None", data: bytes, place: str, number: int) -> bytes | None:
+        def encoded(encoder: ValueEncoder | None, data: bytes, place: str, number: int) -> bytes | None:
             if encoder is None or (encoder.encoder.is_default and part_has_schema(data, ())):
                 return data
             return encoder.of_text(data, f"{place} {number}")
@@ -384,7 +384,7 @@ def with_common_fields(
         yield new_record((value, key if own_key is None else own_key, headers, partition, timestamp, line))
 
 
-def _value_encoder(encoder: "Encoder | None", options: ReadOptions) -> "ValueEncoder | None":
+def _value_encoder(encoder: Encoder | None, options: ReadOptions) -> ValueEncoder | None:
     if encoder is None:
         return None
     from pykbroker.workbench.serde.schema_records import ValueEncoder

@@ -65,7 +65,7 @@ def named(name: str) -> Partitioner:
     return BY_NAME[name]
 
 
-def chosen(given: str | None, rules: "WriteRules") -> Partitioner:
+def chosen(given: str | None, rules: WriteRules) -> Partitioner:
     """Returns the partitioner of any write: the caller's, else the project's, else Java's. Raises ValueError."""
     whole, inner_key = named((rules.partitioner or "java") if given is None else given), rules.inner_key
     return whole._replace(hash=lambda key: whole.hash(inner_key(key))) if inner_key else whole

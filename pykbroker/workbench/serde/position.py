@@ -35,7 +35,7 @@ class Position(NamedTuple):
         wanted = {"start": start, "end": end, "offset": self.number, "last": end - self.number}[self.kind]
         return max(start, min(wanted, end))
 
-    def is_after(self, other: "Position") -> bool:
+    def is_after(self, other: Position) -> bool:
         """Returns whether this position follows `other` in any partition. False if their kinds differ."""
         return self.kind == other.kind and (self < other if self.kind == "last" else self > other)
 

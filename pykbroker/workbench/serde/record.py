@@ -52,19 +52,19 @@ class Record(NamedTuple):
 class RecordWithSchemas(Record):
     """A record that carries the schemas that it names, and its topic's types. It compares and prints as any Record."""
 
-    texts: "SchemaTexts"
-    cache: "SchemaCache"
-    types: "TopicTypes | None"
+    texts: SchemaTexts
+    cache: SchemaCache
+    types: TopicTypes | None
 
     @classmethod
     def of(
-        cls, record: Record, texts: "SchemaTexts", cache: "SchemaCache | None" = None, types: "TopicTypes | None" = None
-    ) -> "RecordWithSchemas":
+        cls, record: Record, texts: SchemaTexts, cache: SchemaCache | None = None, types: TopicTypes | None = None
+    ) -> RecordWithSchemas:
         result = cls(*record)
         result.texts, result.cache, result.types = texts, cache or texts.cache(), types
         return result
 
-    def _replace(self, /, **changes: Any) -> "RecordWithSchemas":
+    def _replace(self, /, **changes: Any) -> RecordWithSchemas:
         return self.of(Record(*self)._replace(**changes), self.texts, self.cache, self.types)
 
     def __repr__(self) -> str:
@@ -74,14 +74,14 @@ class RecordWithSchemas(Record):
         return self.of, (Record(*self), self.texts, None, self.types)
 
 
-def schemas_of(record: Record) -> "SchemaCache":
+def schemas_of(record: Record) -> SchemaCache:
     """Returns the schemas that the record carries."""
     from pykbroker.workbench.serde.schema_cache import SchemaTexts
 
     return getattr(record, "cache", None) or SchemaTexts().cache()
 
 
-def types_of(record: Record) -> "TopicTypes":
+def types_of(record: Record) -> TopicTypes:
     """Returns the declared types that the record carries."""
     from pykbroker.workbench.serde.data_types import NO_TYPES
 
@@ -127,7 +127,7 @@ class NewRecord(NamedTuple):
     line: int | None = None
 
     @classmethod
-    def of(cls, record: Record) -> "NewRecord":
+    def of(cls, record: Record) -> NewRecord:
         return cls(record.value, record.key, exact_headers(record.headers), record.partition, record.timestamp)
 
     def explain(self, problem: str) -> str:

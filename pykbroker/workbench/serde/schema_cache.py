@@ -36,7 +36,7 @@ class StoredSchema(NamedTuple):
     references: tuple[Reference, ...] = ()
 
     @classmethod
-    def of(cls, response: Any) -> "StoredSchema":
+    def of(cls, response: Any) -> StoredSchema:
         """Converts the JSON of a registry's response. Raises SchemaError."""
         try:
             listed = response.get("references") or ()
@@ -56,7 +56,7 @@ class SchemaTexts(NamedTuple):
     schemas: tuple[tuple[Place, StoredSchema], ...] = ()
     problem: str | None = None
 
-    def cache(self) -> "SchemaCache":
+    def cache(self) -> SchemaCache:
         """Returns a cache with these schemas as its source. Equal SchemaTexts objects share one cache."""
         return _cache_of(self)
 

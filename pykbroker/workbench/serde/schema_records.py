@@ -54,12 +54,12 @@ class Encoder(NamedTuple):
     is_default: bool = False  # the project has chosen the schema, so data that is encoded already stays as it is
 
     @classmethod
-    def of_type(cls, declared: DataType) -> "Encoder":
+    def of_type(cls, declared: DataType) -> Encoder:
         """Returns the encoder of a declared type. Raises SchemaError."""
         return cls.of_codec(declared.text, declared.codec())
 
     @classmethod
-    def of_codec(cls, name: str, codec: Codec) -> "Encoder":
+    def of_codec(cls, name: str, codec: Codec) -> Encoder:
         return cls(name, 0, codec.schema, codec.message, codec)
 
     def encode(self, value: Any) -> bytes:

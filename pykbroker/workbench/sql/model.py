@@ -36,7 +36,7 @@ class Source(Protocol):
     def topics(self) -> Collection[str]:
         """Returns the names of the topics that a query may read."""
 
-    def read(self, topics: list[str]) -> "Iterable[list[Record]]":
+    def read(self, topics: list[str]) -> Iterable[list[Record]]:
         """Yields the committed records, including tombstones, up to the ends that the topics have at the call.
 
         Each list has records of one topic. Those of a partition come in order.
@@ -45,16 +45,16 @@ class Source(Protocol):
     def hidden(self, topic: str) -> int:
         """Returns the number of offsets that an open transaction has hidden from read()."""
 
-    def types(self, topic: str) -> "TopicTypes":
+    def types(self, topic: str) -> TopicTypes:
         """Returns the declared types, with their schemas."""
 
-    def schema(self, subject: str, key: "SchemaKey") -> "Schema":
+    def schema(self, subject: str, key: SchemaKey) -> Schema:
         """Returns the schema with an id or a GUID. `subject` selects its context. Raises LookupError or ValueError."""
 
     def version(self, subject: str, number: int) -> int:
         """Returns the version of the subject that has the schema with this id, or 0."""
 
-    def latest_schema(self, subject: str) -> "Schema | None":
+    def latest_schema(self, subject: str) -> Schema | None:
         """Returns the subject's latest version, if there is one. It gives an empty topic its columns."""
 
 

@@ -19,7 +19,7 @@ Tasks = Mapping[str, Iterable[int]]  # partition numbers by subtopology id
 _STREAMS_METADATA = re.compile(r"A[Qfgv][A-Za-z0-9+/]{10}")  # Base64 of a version and a time
 
 
-def coordinated_groups(broker: "Services", *, with_members: bool = False) -> Iterator["GroupView"]:
+def coordinated_groups(broker: Services, *, with_members: bool = False) -> Iterator[GroupView]:
     """Yields every group of the broker's active shards. The caller may pause between two groups."""
     runtime = broker.groups.runtime
     for shard in [runtime.shard(number) for number in runtime.partitions() if runtime.is_active(number)]:
@@ -28,11 +28,11 @@ def coordinated_groups(broker: "Services", *, with_members: bool = False) -> Ite
         )
 
 
-def is_coordinator(broker: "Services", name: str) -> bool:
+def is_coordinator(broker: Services, name: str) -> bool:
     return broker.groups.runtime.is_active(broker.groups.partition_for(name))
 
 
-def find_group(broker: "Services", name: str) -> "GroupView | None":
+def find_group(broker: Services, name: str) -> GroupView | None:
     """Returns the group, or None if it does not exist or another broker coordinates it."""
     if not is_coordinator(broker, name):
         return None
@@ -44,7 +44,7 @@ def find_group(broker: "Services", name: str) -> "GroupView | None":
 class GroupView:
     """Reads one group on demand, and caches what it has read. `group` is the coordinator's own object."""
 
-    def __init__(self, group: "coordinator.Group", shard: "GroupShard", broker: "Services") -> None:
+    def __init__(self, group: coordinator.Group, shard: GroupShard, broker: Services) -> None:
         self.group = group
         self.shard = shard
         self.name = group.group_id
@@ -157,7 +157,7 @@ def parse_classic(subscription: bytes, assignment: bytes) -> tuple[list[str], li
     return topics, [TopicPartition(row.topic, number) for row in rows for number in row.partitions]
 
 
-def _streams_group(described: Group, group: "StreamsGroup") -> Group:
+def _streams_group(described: Group, group: StreamsGroup) -> Group:
     parts = group.topology.subtopologies if group.topology else {}
     topology = tuple(
         Subtopology(key, part.inputs, list(part.repartition_sinks), [topic.name for topic in part.changelogs])

@@ -113,7 +113,7 @@ class Lag(NamedTuple):
     unread: Count | None = None
 
     @classmethod
-    def total(cls, partitions: Iterable[tuple[int | None, Offsets | None]]) -> "Lag":
+    def total(cls, partitions: Iterable[tuple[int | None, Offsets | None]]) -> Lag:
         """Sums up pairs of a partition's lag and its offsets."""
         records, unknown = None, 0
         for lag, offsets in partitions:
@@ -124,7 +124,7 @@ class Lag(NamedTuple):
         return cls(records, unknown)
 
     @classmethod
-    def of(cls, group: Group, topics: Mapping[str, Topic]) -> "Lag":
+    def of(cls, group: Group, topics: Mapping[str, Topic]) -> Lag:
         progress = list(positions(group, topics))
         lag = cls.total((position.lag, position.offsets) for position in progress)
         counts = [count for position in progress if (count := position.unread) is not None]

@@ -25,7 +25,7 @@ class Count(NamedTuple):
     held_back: int = 0
 
     @classmethod
-    def total(cls, counts: Iterable["Count"]) -> "Count":
+    def total(cls, counts: Iterable[Count]) -> Count:
         records, is_exact, held_back = 0, True, 0
         for count in counts:
             records += count.records
@@ -34,7 +34,7 @@ class Count(NamedTuple):
         return cls(records, is_exact, held_back)
 
     @property
-    def with_held_back(self) -> "Count":
+    def with_held_back(self) -> Count:
         """Returns the records that there will be when the open transactions have ended."""
         return Count(self.records + self.held_back, self.is_exact and not self.held_back)
 
@@ -55,7 +55,7 @@ class Contents(NamedTuple):
     uncommitted: Count
 
     @classmethod
-    def uncounted(cls, offsets: int) -> "Contents":
+    def uncounted(cls, offsets: int) -> Contents:
         return cls(offsets, Count(offsets, not offsets), Count(offsets, not offsets))
 
     def read_with(self, isolation: str | None) -> Count:
@@ -188,7 +188,7 @@ class Group(NamedTuple):
     def offset(self, topic: str, partition: int) -> int | None:
         return self.offsets.get(topic, {}).get(partition)
 
-    def with_share_offsets(self, described: Any) -> "Group":
+    def with_share_offsets(self, described: Any) -> Group:
         """Returns a copy with the offsets of a group in a DescribeShareGroupOffsets response.
 
         Its lags count offsets, so they are upper bounds until with_progress() in progress.py replaces them.

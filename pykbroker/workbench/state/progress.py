@@ -30,7 +30,7 @@ class Progress(NamedTuple):
     is_known: bool = True
 
     @classmethod
-    def of_share_state(cls, start_offset: int, batches: Iterable[Any]) -> "Progress":
+    def of_share_state(cls, start_offset: int, batches: Iterable[Any]) -> Progress:
         """Converts the start offset and the state batches that a share coordinator stores."""
         offset, finished = start_offset, []
         for batch in sorted(batches, key=lambda batch: batch.first_offset):
@@ -56,7 +56,7 @@ class Progress(NamedTuple):
     def unfinished(self) -> list[Range]:
         return [*self.gaps, (self.finished[-1][1] if self.finished else self.offset or 0, _NO_END)]
 
-    def past_empty_gaps(self, counted: Counted, isolation: str | None) -> "Progress":
+    def past_empty_gaps(self, counted: Counted, isolation: str | None) -> Progress:
         """Moves the offset past the leading gaps that have no record. `counted` must have all `gaps`.
 
         A leader skips aborted records and markers without reporting that to the share coordinator.
@@ -78,7 +78,7 @@ class Progress(NamedTuple):
         is_exact = count.is_exact and sum(part.offsets for part in parts) in (offsets, count.records)
         return Count(min(count.records, offsets), is_exact or not offsets, count.held_back)
 
-    def changed_by(self, new: int) -> "Change":
+    def changed_by(self, new: int) -> Change:
         """Returns what setting the offset to `new` changes. It also makes the group forget what it has finished."""
         finished = [(0, self.offset or 0), *self.finished]
         return Change(

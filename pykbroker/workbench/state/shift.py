@@ -96,7 +96,7 @@ def shift_warnings(
 
 
 def reset_warnings(
-    to: "Position", targets: Mapping[TopicPartition, int], ends: Mapping[TopicPartition, int]
+    to: Position, targets: Mapping[TopicPartition, int], ends: Mapping[TopicPartition, int]
 ) -> list[str]:
     """Returns a warning for the partitions in which a reset cannot reach the offset or the time `to`."""
     if to.kind == "time":

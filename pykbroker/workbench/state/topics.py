@@ -21,10 +21,10 @@ _READ_COST = 20  # a read takes as long as this many headers
 _MAX_BLOCKED_HEADERS = 5_000  # per log, because they are read without a pause
 _MAX_GAPS = 200_000  # per log, of 48 bytes each
 # The tally of each log, with the log's numbers of truncations and compactions when the tally began.
-_TALLIES: WeakKeyDictionary["UnifiedLog", tuple[tuple[int, int], "Tally"]] = WeakKeyDictionary()
+_TALLIES: WeakKeyDictionary[UnifiedLog, tuple[tuple[int, int], Tally]] = WeakKeyDictionary()
 
 
-def read_topic(broker: "Services", name: str) -> Topic | None:
+def read_topic(broker: Services, name: str) -> Topic | None:
     """Returns the topic as the metadata describes it, without offsets."""
     if (topic := broker.image.topics.get(name)) is None:
         return None
@@ -35,7 +35,7 @@ def read_topic(broker: "Services", name: str) -> Topic | None:
     return Topic(name, is_internal(name), partitions, str(topic.id), dict(broker.image.configs.topic(name)))
 
 
-def led_logs(broker: "Services", name: str) -> Iterator[tuple[int, "UnifiedLog"]]:
+def led_logs(broker: Services, name: str) -> Iterator[tuple[int, UnifiedLog]]:
     """Yields the number and the log of each partition of the topic that this broker leads."""
     topic = broker.image.topics.get(name)
     for number in () if topic is None else topic.partitions:
@@ -43,7 +43,7 @@ def led_logs(broker: "Services", name: str) -> Iterator[tuple[int, "UnifiedLog"]
             yield number, partition.log
 
 
-def offsets_of(log: "UnifiedLog", earlier: Offsets | None = None, *, read_committed: bool = False) -> Offsets:
+def offsets_of(log: UnifiedLog, earlier: Offsets | None = None, *, read_committed: bool = False) -> Offsets:
     """Returns the log's offsets. Reads the log's last batches, unless the log has not changed since `earlier`.
 
     With `read_committed`, `records_end` is exact for a read_committed consumer: there is no limit on the number of
@@ -67,7 +67,7 @@ class RecordCounter:
     one has stopped, so that counts which are upper bounds become exact.
     """
 
-    def __init__(self, broker: "Services", max_headers: int) -> None:
+    def __init__(self, broker: Services, max_headers: int) -> None:
         self._broker = broker
         self._left = max_headers
 
@@ -88,12 +88,12 @@ class RecordCounter:
             return False
         return self._read(log, tally, log.last_stable_offset)
 
-    def _read(self, log: "UnifiedLog", tally: "Tally", end: int) -> bool:
+    def _read(self, log: UnifiedLog, tally: Tally, end: int) -> bool:
         headers = _read_headers(log, tally, end)
         self._left -= headers + _READ_COST
         return headers > 0
 
-    def blocked(self, log: "UnifiedLog", offsets: list[int]) -> list[Count]:
+    def blocked(self, log: UnifiedLog, offsets: list[int]) -> list[Count]:
         """Returns the records from each offset to the high watermark, with those of open transactions."""
         from pykbroker.workbench.state.counting import Tally
 
@@ -106,22 +106,22 @@ class RecordCounter:
         return [tally.count(max(offset, start), end, end) for offset in offsets]
 
 
-def count_from(log: "UnifiedLog", offset: int) -> Count:
+def count_from(log: UnifiedLog, offset: int) -> Count:
     """Returns the records from `offset` on, as far as that is known without reading the log. See RecordCounter."""
     return _tally_of(log).count(max(offset, log.log_start_offset), log.last_stable_offset, log.high_watermark)
 
 
-def contents_of(log: "UnifiedLog", offset: int, end: int) -> Contents:
+def contents_of(log: UnifiedLog, offset: int, end: int) -> Contents:
     """Works like count_from(), for a range of offsets and both isolation levels."""
     offset, end = max(offset, log.log_start_offset), min(end, log.high_watermark)
     return _tally_of(log).contents(offset, log.last_stable_offset, end)
 
 
-def with_count(log: "UnifiedLog", offsets: Offsets) -> Offsets:
+def with_count(log: UnifiedLog, offsets: Offsets) -> Offsets:
     return offsets._replace(counts={offsets.start: count_from(log, offsets.start)})
 
 
-def _tally_of(log: "UnifiedLog") -> "Tally":
+def _tally_of(log: UnifiedLog) -> Tally:
     version, tally = _TALLIES.get(log, (None, None))
     if tally is None or version != (log.truncations, log.compactions):
         from pykbroker.workbench.state.counting import Tally
@@ -134,7 +134,7 @@ def _tally_of(log: "UnifiedLog") -> "Tally":
     return tally
 
 
-def _read_headers(log: "UnifiedLog", tally: "Tally", end: int) -> int:
+def _read_headers(log: UnifiedLog, tally: Tally, end: int) -> int:
     """Passes the next headers before `end` to the tally, and returns how many there were."""
     from pykbroker.broker.log.index.sparse_index import CorruptIndex
     from pykbroker.workbench.state.counting import headers_of
@@ -154,7 +154,7 @@ def _read_headers(log: "UnifiedLog", tally: "Tally", end: int) -> int:
     return len(headers)
 
 
-def _stable_search(log: "UnifiedLog") -> EndSearch:
+def _stable_search(log: UnifiedLog) -> EndSearch:
     """Returns a search that goes back from the last stable offset.
 
     The search is given the transactions that began before that offset and were aborted after it.
@@ -166,7 +166,7 @@ def _stable_search(log: "UnifiedLog") -> EndSearch:
     return search
 
 
-def _start_of_batch(log: "UnifiedLog", offset: int) -> bytes:
+def _start_of_batch(log: UnifiedLog, offset: int) -> bytes:
     try:
         _, regions, _ = log.read(offset, 1, upper_bound=log.high_watermark, min_one_batch=True)
         return read_region(regions[0]._replace(length=min(regions[0].length, MAX_MARKER_BYTES))) if regions else b""

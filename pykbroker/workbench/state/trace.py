@@ -106,7 +106,7 @@ class Tracer:
             self.note(Unread("topic", name, "it does not exist, is internal, or is hidden by ACLs"))
         return names
 
-    def add(self, record: "Record", decode: "Decode", transaction: str | None = None) -> bool:
+    def add(self, record: Record, decode: Decode, transaction: str | None = None) -> bool:
         """Keeps the record if it has the id. Returns whether it was kept."""
         if self.is_cut:
             return False
@@ -170,7 +170,7 @@ class Tracer:
         return None
 
 
-def _shown_value(record: "Record", decode: "Decode", limit: int) -> str | None:
+def _shown_value(record: Record, decode: Decode, limit: int) -> str | None:
     from pykbroker.workbench.serde.shown import with_letters
 
     if record.value is None:

@@ -39,7 +39,7 @@ async def begin_test(local: LocalBroker) -> None:
 
 
 class _RemoteBrokers(Brokers):
-    def __init__(self, supervisor: "SupervisorLoop") -> None:
+    def __init__(self, supervisor: SupervisorLoop) -> None:
         self._supervisor = supervisor
 
     @property
@@ -55,7 +55,7 @@ class _RemoteBrokers(Brokers):
 class SupervisedCluster(Cluster):
     is_supervised = True
 
-    def __init__(self, supervisor: "SupervisorLoop", secured: Secured | None, *, has_persistent_data: bool) -> None:
+    def __init__(self, supervisor: SupervisorLoop, secured: Secured | None, *, has_persistent_data: bool) -> None:
         super().__init__(_RemoteBrokers(supervisor), supervisor.nursery, secured or Secured(has_tls=False, users={}))
         self.has_persistent_data = has_persistent_data
         self._supervisor = supervisor
@@ -74,7 +74,7 @@ class SupervisedCluster(Cluster):
         return [ListenerSecurity(Endpoint(name, protocol, "", 0), self.secured, self._supervisor.config.texts)]
 
     @property
-    def controller(self) -> "Controller":
+    def controller(self) -> Controller:
         return self._supervisor.controller
 
     async def run[T](self, function: Callable[..., Awaitable[T]], arguments: dict[str, Any]) -> T:

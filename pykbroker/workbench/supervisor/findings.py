@@ -43,7 +43,7 @@ class ToSupervisor(logging.Filter):
         }
         say(_PREFIX + json.dumps({"event": fields, "line": line}), sys.stdout)
 
-    def publish(self, broker: "RunningBroker") -> nullcontext[None]:
+    def publish(self, broker: RunningBroker) -> nullcontext[None]:
         say(_PREFIX + json.dumps({"url": broker.url, "token": broker.token}), sys.stdout)
         return nullcontext()
 

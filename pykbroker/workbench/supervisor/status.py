@@ -17,7 +17,7 @@ COLUMNS = ("broker", "address", "pid", "state", "leaders", "replicas", "behind",
 class PartitionCounts:
     """Counts each broker's leaders, replicas, and replicas that are not in the ISR (`behind`)."""
 
-    def __init__(self, image: "MetadataImage") -> None:
+    def __init__(self, image: MetadataImage) -> None:
         self.leaders: dict[int, int] = {}
         self.replicas: dict[int, int] = {}
         self.behind: dict[int, int] = {}
@@ -37,7 +37,7 @@ class PartitionCounts:
                 self.behind[replica] = self.behind.get(replica, 0) + 1
 
 
-def status(children: Iterable[Child], image: "MetadataImage", supervisor_pid: int) -> Row:
+def status(children: Iterable[Child], image: MetadataImage, supervisor_pid: int) -> Row:
     """Returns the cluster's status for JSON output. `memory` is in resident bytes, and 0 for an exited process."""
     counts = PartitionCounts(image)
     return {
@@ -50,7 +50,7 @@ def status(children: Iterable[Child], image: "MetadataImage", supervisor_pid: in
     }
 
 
-def _row(child: Child, image: "MetadataImage", counts: PartitionCounts) -> Row:
+def _row(child: Child, image: MetadataImage, counts: PartitionCounts) -> Row:
     number, is_alive = child.number, child.state in LIVING
     broker = image.brokers.get(number)
     return {

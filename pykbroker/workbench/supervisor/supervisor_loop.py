@@ -69,8 +69,8 @@ class SupervisorLoop:
     def __init__(
         self,
         plan: Plan,
-        command_line: "CommandLine",
-        config: "BrokerConfig",
+        command_line: CommandLine,
+        config: BrokerConfig,
         chosen: Container[str],
         processes: Launcher,
         on_ready: Callable[[tuple[str, ...]], None],
@@ -109,7 +109,7 @@ class SupervisorLoop:
         return self._supervisor.is_stopping
 
     @property
-    def controller(self) -> "Controller":
+    def controller(self) -> Controller:
         return self._node.server.controller
 
     def add_broker(self) -> int:
@@ -130,7 +130,7 @@ class SupervisorLoop:
         """Starts, stops or kills a broker. Returns why that was not possible, or an empty text."""
         return await self._ask(self._commands()[name], number)
 
-    async def run(self, *companions: Callable[["SupervisorLoop"], Awaitable[None]]) -> int:
+    async def run(self, *companions: Callable[[SupervisorLoop], Awaitable[None]]) -> int:
         """Runs until a signal arrives or a broker fails to start, and returns the exit code. Raises StartError.
 
         `companions` run as tasks until the supervisor exits.
@@ -381,7 +381,7 @@ async def _receive_line(stream: trio.SocketStream) -> bytes:
 
 
 @contextmanager
-def _owned(directory: str, command: str) -> "Iterator[tuple[trio.SocketListener, Handshake | None]]":
+def _owned(directory: str, command: str) -> Iterator[tuple[trio.SocketListener, Handshake | None]]:
     """Locks the directory against a second supervisor, and yields the command listener. Raises StartError."""
     try:
         log_dir.prepare(directory)

@@ -34,7 +34,7 @@ def port_error(error: BindError, options: str) -> StartError:
     return start_error(error.for_option(options))
 
 
-def _restricts_clients(config: "BrokerConfig") -> bool:
+def _restricts_clients(config: BrokerConfig) -> bool:
     protocols = security_protocols(config)
     certificates = {text.strip().lower() for name, text in config.texts.items() if name.endswith("ssl.client.auth")}
     has_logins = any(protocols[endpoint.listener].startswith("SASL") for endpoint in listeners(config))
@@ -49,7 +49,7 @@ class Page(NamedTuple):
 class HttpPort:
     """The page's port and the registry's own port, either of which may be missing. They listen until close()."""
 
-    def __init__(self, host: str, token: str | None, config: "BrokerConfig") -> None:
+    def __init__(self, host: str, token: str | None, config: BrokerConfig) -> None:
         """Raises ConfigError if `host` is not a loopback address and there is no token."""
         if token is None and not is_loopback(host):
             advice = "give --http-token, or set PYKBROKER_HTTP_TOKEN"
@@ -89,7 +89,7 @@ class HttpPort:
             for listener in sockets:
                 listener.close()
 
-    async def serve(self, get_cluster: "Callable[[], Cluster]") -> None:
+    async def serve(self, get_cluster: Callable[[], Cluster]) -> None:
         """Prints the URLs, and serves until cancelled."""
         if self.page is not None:
             # Print the URL only if the user named the port, because scripts may expect only the ready line on standard

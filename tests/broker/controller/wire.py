@@ -30,7 +30,7 @@ class Wire:
     def open(self) -> Session:
         return self.dispatcher.open_session(LISTENER, "PLAINTEXT", ("client", 1), ("controller", 9093))
 
-    def begin(self, request: Message, version: int) -> "Any | Suspended":
+    def begin(self, request: Message, version: int) -> Any | Suspended:
         """Sends a request. Returns the response, or Suspended if the request has to wait."""
         answer = self.session.begin(memoryview(frame(request, version)), self.node.clock.monotonic())
         return answer if isinstance(answer, Suspended | MeteredRequest) else response(request.API_KEY, version, answer)

@@ -27,7 +27,7 @@ class Controllers:
         self.asked: list[tuple[float, Address, int, int, Any]] = []
         self.channels: list[Channel] = []
 
-    def connect(self, where: Any, client_id: str) -> "Channel":
+    def connect(self, where: Any, client_id: str) -> Channel:
         self.channels.append(Channel(self, tuple(where[-2:]), client_id))
         return self.channels[-1]
 

@@ -102,7 +102,7 @@ def both() -> Network:
     return Network(WRITE_TXN_MARKERS=(1, 2))
 
 
-async def run(network: Network, play: "Callable[[MarkerQueue, QueueSender], Any]") -> None:
+async def run(network: Network, play: Callable[[MarkerQueue, QueueSender], Any]) -> None:
     queue = MarkerQueue()
     sender = QueueSender(queue, network.where.get, network.connect, "me", TIMEOUT)
     async with trio.open_nursery() as nursery:

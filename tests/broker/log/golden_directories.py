@@ -29,7 +29,7 @@ class GoldenDirectory:
             [str(self.path)], files=Unsynced(), clock=self.clock, producer_id_expiration_ms=INT32_MAX
         )
 
-    def load(self) -> "GoldenDirectory":
+    def load(self) -> GoldenDirectory:
         self.manager.open(node_id=1, cluster_id=None, new_cluster_id=lambda: "new")
         self.manager.load(self.config)
         for log in self.manager.all():

@@ -49,7 +49,7 @@ class Early(Waiting):
     it.
     """
 
-    def __init__(self, server: "Server", data: bytes) -> None:
+    def __init__(self, server: Server, data: bytes) -> None:
         super().__init__(False, self._wait_for_release)
         self._server, self._data, self._has_responded = server, data, False
 
@@ -86,7 +86,7 @@ class ScriptedSession:
     login: authenticates the client.
     """
 
-    def __init__(self, listener: str, address: Address, server: "Server") -> None:
+    def __init__(self, listener: str, address: Address, server: Server) -> None:
         self.name = f"connection from {address.client_host} on {listener}"
         self.client_host = address.client_host
         self.last_request = "a test"
@@ -199,7 +199,7 @@ class Server:
         for listener in self.on_release:
             listener()
 
-    async def connect(self) -> "Client":
+    async def connect(self) -> Client:
         client = Client(await trio.open_tcp_stream(*self.listener.address))
         self.clients.append(client)
         return client

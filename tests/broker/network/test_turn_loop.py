@@ -19,7 +19,7 @@ pytestmark = pytest.mark.linux  # the turn loop needs epoll
 class Reader:
     """A client of the loop that reads what is available. `turn` returns the outcome of each turn."""
 
-    def __init__(self, ours: socket.socket, turn: Callable[["Reader"], int] = lambda _: IDLE) -> None:
+    def __init__(self, ours: socket.socket, turn: Callable[[Reader], int] = lambda _: IDLE) -> None:
         ours.setblocking(False)
         self.ours = ours
         self.turn = turn

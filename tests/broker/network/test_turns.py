@@ -16,10 +16,10 @@ class Simulation:
         self.turns: Turns[Any] = Turns()
         self.served: list[str] = []
 
-    def newcomer(self, name: str, seconds: float) -> "Client":
+    def newcomer(self, name: str, seconds: float) -> Client:
         return Client(self.now, name, seconds)
 
-    def play_pass(self) -> list["Client"]:
+    def play_pass(self) -> list[Client]:
         """Runs one pass and returns the clients that had a turn."""
         done = []
         self.turns.begin_pass(self.now)
@@ -30,7 +30,7 @@ class Simulation:
             done.append(client)
         return done
 
-    def load(self, clients: list["Client"], seconds: float) -> None:
+    def load(self, clients: list[Client], seconds: float) -> None:
         """Runs passes for `seconds`. Each client requests a new turn as soon as it has had one."""
         end = self.now + seconds
         while self.now < end:

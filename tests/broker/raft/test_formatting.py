@@ -28,7 +28,7 @@ BOOTSTRAP = "__cluster_metadata-0/00000000000000000000-0000000000.checkpoint"
 CLUSTER = "MkU3OEVBNTcwNTJENDM2Qg"
 
 
-def levels(records: "list[Message] | None") -> list[tuple[str, int]]:
+def levels(records: list[Message] | None) -> list[tuple[str, int]]:
     return [(record.name, record.feature_level) for record in records or () if isinstance(record, FeatureLevelRecord)]
 
 

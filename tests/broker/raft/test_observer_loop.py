@@ -36,7 +36,7 @@ class Script:
         self.versions: dict[int, tuple[int, int]] = BOTH
         self.more = trio.Event()
 
-    def connect(self, where: Address, client_id: str) -> "Channel":
+    def connect(self, where: Address, client_id: str) -> Channel:
         assert client_id == "raft-client-2"
         return Channel(self, where)
 

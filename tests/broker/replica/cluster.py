@@ -244,7 +244,7 @@ def ask(leader: MemoryBroker, asked: LeaderRequest) -> FetchResponse | ListOffse
     return FetchResponse.decode(body, asked.version)[0]
 
 
-def _bytes_of(part: "bytes | bytearray | memoryview | FileRegion") -> bytes:
+def _bytes_of(part: bytes | bytearray | memoryview | FileRegion) -> bytes:
     if isinstance(part, bytes | bytearray | memoryview):
         return bytes(part)
     return os.pread(part.file.fileno(), part.length, part.position)

@@ -15,7 +15,7 @@ CHANGES = ("open", "pwrite", "truncate", "fsync", "fsync_directory", "rename", "
 
 def _atomic(method: Callable[..., Any]) -> Callable[..., Any]:
     @wraps(method)
-    def call(disk: "Disk", *arguments: Any) -> Any:
+    def call(disk: Disk, *arguments: Any) -> Any:
         with disk.lock:
             disk.before_change()
             return method(disk, *arguments)
@@ -43,7 +43,7 @@ class Disk(FaultyFiles):
         with self.lock:
             _sync(self._tree)
 
-    def losing(self, path: Path, *topics: str) -> "Disk":
+    def losing(self, path: Path, *topics: str) -> Disk:
         """Returns a disk after a power failure in which only `topics` have lost their unsynced changes."""
         state = self.state()
         for name, node in state.now.items():

@@ -147,7 +147,7 @@ class Producer:
         self.id = self.epoch = -1
         self._sequences: Counter[TopicPartition] = Counter()
 
-    async def init(self) -> "Producer":
+    async def init(self) -> Producer:
         request = InitProducerIdRequest(transactional_id=self.name, transaction_timeout_ms=600_000)
         self._adopt(await self.client.until_ready(request, 4))
         return self

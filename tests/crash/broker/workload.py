@@ -72,7 +72,7 @@ class History:
     transactions: list[Transaction] = field(default_factory=list)
     ambiguous_commits: frozenset[str] = frozenset()  # the producers without v2 whose commit a start has resumed
 
-    def copy(self) -> "History":
+    def copy(self) -> History:
         return History(*map(copy, vars(self).values()))
 
 

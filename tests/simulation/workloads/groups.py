@@ -43,12 +43,12 @@ class Commit:
     ended: float = inf  # stays infinite if an attempt got no response, because that attempt can arrive at any time
     acknowledged: float = inf
 
-    def precedes(self, other: "Commit") -> bool:
+    def precedes(self, other: Commit) -> bool:
         return self.ended < other.sent or self.generation < other.generation
 
 
 class _CommittingMember(Member):
-    group: "_CommittingGroup"
+    group: _CommittingGroup
     commit_version = NEWEST
 
     def __init__(self, group: Group, name: str) -> None:

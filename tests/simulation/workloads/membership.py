@@ -29,7 +29,7 @@ _LAST_WRITE_INTERVAL = 30.0
 class MemberClient(Client):
     """Also records what the verdict must know about each request. The member's own decisions do not use that."""
 
-    def __init__(self, simulation: "Simulation", name: str, group: str) -> None:
+    def __init__(self, simulation: Simulation, name: str, group: str) -> None:
         super().__init__(simulation, name)
         self.late: Counter[type] = Counter()  # the unanswered requests by type
         self._group = group
@@ -62,7 +62,7 @@ class MemberClient(Client):
 class Member:
     """An application that consumes in a group. Each restart begins a new incarnation."""
 
-    def __init__(self, group: "Group", name: str) -> None:
+    def __init__(self, group: Group, name: str) -> None:
         self.group, self.name = group, name
         self.client = MemberClient(group.simulation, name, group.id)
         self.random = self.client.random
@@ -149,7 +149,7 @@ class Group(Workload):
     """Runs two or three members until the group has recovered from the faults and has consumed everything."""
 
     id: str  # also the name of its topic
-    new_member: Callable[["Group", str], Member]
+    new_member: Callable[[Group, str], Member]
 
     async def prepare(self) -> None:
         self.partitions = await create_topic(self.simulation, self.id, self.random.randint(1, 3))

@@ -44,7 +44,7 @@ class Deliveries:
 
 
 class _ShareMember(Member):
-    group: "ShareGroup"
+    group: ShareGroup
 
     def __init__(self, group: Group, name: str) -> None:
         super().__init__(group, name)

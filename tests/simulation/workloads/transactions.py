@@ -37,7 +37,7 @@ _FENCED = (
 
 
 class TransactionalProducer(Producer):
-    def __init__(self, simulation: "Simulation", name: str) -> None:
+    def __init__(self, simulation: Simulation, name: str) -> None:
         super().__init__(simulation, name)
         random = self.client.random
         self.transactional_id = name
@@ -60,7 +60,7 @@ class TransactionalProducer(Producer):
         yield
         self._late_requests += self.client.unanswered - unanswered
 
-    async def init(self) -> "TransactionalProducer":
+    async def init(self) -> TransactionalProducer:
         """Starts a new incarnation, which ends the transaction of the previous one."""
         unanswered = self.client.unanswered
         self._adopt(await self._to_coordinator(InitProducerIdRequest(self.name, self._timeout * 1000), 4))

@@ -25,7 +25,7 @@ _CONFIGS = {
 class Workload:
     """Runs until `simulation.is_ending`. It reports anomalies with `simulation.report`, or by raising Rejected."""
 
-    def __init__(self, simulation: "Simulation", name: str) -> None:
+    def __init__(self, simulation: Simulation, name: str) -> None:
         self.simulation, self.world, self.ledger = simulation, simulation.world, simulation.ledger
         self.random = Random(f"{simulation.seed} workload {name}")
         self._mean_pause = self.random.choice((0.7, 2.0, 4.0))
@@ -67,7 +67,7 @@ def creation_request(world: World, name: str, partitions: int, cleanup: Cleanup)
 
 
 async def create_topic(
-    simulation: "Simulation", name: str, partitions: int, cleanup: Cleanup = Cleanup.NONE
+    simulation: Simulation, name: str, partitions: int, cleanup: Cleanup = Cleanup.NONE
 ) -> list[TopicPartition]:
     """Creates a topic whose final content the ledger checks, and returns its partitions."""
     request = creation_request(simulation.world, name, partitions, cleanup)

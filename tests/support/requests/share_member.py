@@ -37,7 +37,7 @@ class Shared:
         self.group = self.state.group
         assert self.state.initialize(start_offset=0).error_code == 0
 
-    def member(self) -> "Member":
+    def member(self) -> Member:
         return Member(self)
 
 

@@ -109,7 +109,7 @@ class ShareState:
         topics = [ReadStateSummaryData(self.topic.id, [SummaryPartition(partition, -1)])]
         return self.row_of(self.asker.ask(ReadShareGroupStateSummaryRequest(self.group, topics), version))
 
-    def of_unknown_topic(self) -> "ShareState":
+    def of_unknown_topic(self) -> ShareState:
         other = ShareState.__new__(ShareState)
         other.asker, other.topic, other.group = self.asker, Topic("gone", type(self.topic.id).random()), self.group
         return other

@@ -34,7 +34,7 @@ class Failure(Exception):
 
 
 @contextmanager
-def running(path: Path, engine: Engine, scratch: Path, timeout: float) -> Iterator["Project"]:
+def running(path: Path, engine: Engine, scratch: Path, timeout: float) -> Iterator[Project]:
     """Yields the project once all its services are ready. Raises Failure or ComposeError. Leaves a log in `scratch`."""
     project = Project(path.resolve(), engine, scratch, timeout)
     try:

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 _MEBIBYTE = 1024 * 1024
 
 
-def validate_broker(config: "BrokerConfig") -> None:
+def validate_broker(config: BrokerConfig) -> None:
     """Raises ConfigError if the settings, although individually valid, cannot be used together."""
     check_node(config)
     validate_values(config)
@@ -31,7 +31,7 @@ def validate_broker(config: "BrokerConfig") -> None:
     _check_topic_defaults(config)
 
 
-def validate_values(config: "BrokerConfig") -> None:
+def validate_values(config: BrokerConfig) -> None:
     """Runs the checks that also apply to dynamic updates. Raises ConfigError with Kafka's texts, which clients see."""
     topic = TopicConfig.build(config)
     require(bool(log_directories(config)), "At least one log directory must be defined via log.dirs or log.dir.")
@@ -65,7 +65,7 @@ def validate_values(config: "BrokerConfig") -> None:
     _check_cordoned(config)
 
 
-def _check_connections(config: "BrokerConfig") -> None:
+def _check_connections(config: BrokerConfig) -> None:
     overrides = config.max_connections_per_ip_overrides
     require(
         config.max_connections_per_ip != 0 or bool(overrides),
@@ -85,7 +85,7 @@ def _check_connections(config: "BrokerConfig") -> None:
     )
 
 
-def _check_cordoned(config: "BrokerConfig") -> None:
+def _check_cordoned(config: BrokerConfig) -> None:
     directories = log_directories(config)
     require(
         "*" not in config.cordoned_log_dirs or len(config.cordoned_log_dirs) == 1,
@@ -99,7 +99,7 @@ def _check_cordoned(config: "BrokerConfig") -> None:
     )
 
 
-def _check_compaction_lag(config: "BrokerConfig") -> None:
+def _check_compaction_lag(config: BrokerConfig) -> None:
     low, high = config.log_cleaner_min_compaction_lag_ms, config.log_cleaner_max_compaction_lag_ms
     require(
         low <= high,
@@ -107,7 +107,7 @@ def _check_compaction_lag(config: "BrokerConfig") -> None:
     )
 
 
-def _check_topic_defaults(config: "BrokerConfig") -> None:
+def _check_topic_defaults(config: BrokerConfig) -> None:
     """Raises ConfigError if a broker default would be invalid as the corresponding topic config."""
     topic = TopicConfig.build(config)
     for name, synonyms in TOPIC_SYNONYMS.items():
@@ -118,7 +118,7 @@ def _check_topic_defaults(config: "BrokerConfig") -> None:
             raise ConfigError(f"{given}={config.texts.get(given)}: {error.reason}") from None
 
 
-def validate_topic_overrides(overrides: Mapping[str, str], config: "BrokerConfig") -> None:
+def validate_topic_overrides(overrides: Mapping[str, str], config: BrokerConfig) -> None:
     """Raises KafkaError(INVALID_CONFIG) unless a topic may have these configs on this broker."""
     for name in overrides:
         if name not in config.definitions.topic:

@@ -40,7 +40,7 @@ _SHARE_LIMITS: Final = ("delivery.count.limit", "partition.max.record.locks", "r
 _CODECS: Final = ("offsets.topic.compression.codec", "share.coordinator.state.topic.compression.codec")
 
 
-def check_coordinator_at_start(config: "BrokerConfig") -> None:
+def check_coordinator_at_start(config: BrokerConfig) -> None:
     """Validates the coordinator configs that cannot be updated dynamically. Raises ConfigError."""
     _check_known("group.consumer.assignors", config.group_consumer_assignors, CONSUMER_ASSIGNORS)
     _check_known("group.share.assignors", config.group_share_assignors, SHARE_ASSIGNORS)
@@ -60,7 +60,7 @@ def check_coordinator_at_start(config: "BrokerConfig") -> None:
     _check_order(config, "group.share.max.size", "group.share.max.share.sessions")
 
 
-def _check_order(config: "BrokerConfig", lower: str, higher: str) -> None:
+def _check_order(config: BrokerConfig, lower: str, higher: str) -> None:
     """Raises ConfigError if config `lower` exceeds config `higher`. The message first names the config that was set."""
     low, high = config.get(lower), config.get(higher)
     if higher in config.texts and lower not in config.texts:
@@ -76,7 +76,7 @@ def _check_known(config_name: str, names: list[str], known: Mapping[str, str]) -
         require(name in known or is_foreign, f"{config_name}={name}: unknown assignor; available: {known_names}")
 
 
-def check_coordinator(config: "BrokerConfig") -> None:
+def check_coordinator(config: BrokerConfig) -> None:
     """Validates the coordinator configs in Kafka's order. Raises ConfigError with Kafka's texts, which clients see."""
     _check_assignors("group.consumer.assignors", config.group_consumer_assignors, CONSUMER_ASSIGNORS)
     _check_assignors("group.streams.assignors", config.group_streams_assignors, STREAMS_ASSIGNORS)
@@ -116,13 +116,13 @@ def _check_assignors(config_name: str, names: list[str], known: Mapping[str, str
         registered.add(assignor)
 
 
-def streams_assignors(config: "BrokerConfig") -> list[str]:
+def streams_assignors(config: BrokerConfig) -> list[str]:
     """Returns the task assignors that streams groups may use, with the default first."""
     known = (STREAMS_ASSIGNORS.get(name) for name in config.group_streams_assignors)
     return list(dict.fromkeys(name for name in known if name)) or ["sticky"]
 
 
-def _check_bounds(config: "BrokerConfig", kind: str, rest: str) -> None:
+def _check_bounds(config: BrokerConfig, kind: str, rest: str) -> None:
     name, low, high = _bounds(kind, rest)
     value, minimum, maximum = config.get(name), config.get(low), config.get(high)
     require(maximum >= minimum, f"{high} must be greater than or equal to {low}")
@@ -136,7 +136,7 @@ def _bounds(kind: str, rest: str) -> tuple[str, str, str]:
     return f"group.{kind}.{rest}", f"group.{kind}.min.{rest}", f"group.{kind}.max.{rest}"
 
 
-def clamp_intervals(config: "BrokerConfig") -> "BrokerConfig":
+def clamp_intervals(config: BrokerConfig) -> BrokerConfig:
     """Returns `config` with each assignment interval clamped to its minimum and maximum.
 
     An interval can be out of bounds if it is pykbroker's default, or if the bounds changed after it was set

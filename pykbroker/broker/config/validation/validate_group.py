@@ -51,7 +51,7 @@ _CLIENT_ATTRIBUTES = frozenset(
 _INTERVAL_MS = range(100, 3_600_001)
 
 
-def validate_group(overrides: Mapping[str, str], config: "BrokerConfig") -> None:
+def validate_group(overrides: Mapping[str, str], config: BrokerConfig) -> None:
     """Raises KafkaError(INVALID_CONFIG) unless a group may have these configs on this broker."""
     for name in overrides:
         if name not in GROUP:
@@ -79,7 +79,7 @@ def validate_group(overrides: Mapping[str, str], config: "BrokerConfig") -> None
         _reject("errors.deadletterqueue.topic.name: DLQ topic name must not start with '__'")
 
 
-def within_bounds(name: str, value: int, config: "BrokerConfig") -> int:
+def within_bounds(name: str, value: int, config: BrokerConfig) -> int:
     """Limits the value of a group config to the broker's range, which may have changed since the value was stored."""
     low, high = _bounds(name, config)
     if low is not None and value < low:
@@ -87,13 +87,13 @@ def within_bounds(name: str, value: int, config: "BrokerConfig") -> int:
     return value if high is None else min(value, high)
 
 
-def _bounds(name: str, config: "BrokerConfig") -> tuple[int | None, int | None]:
+def _bounds(name: str, config: BrokerConfig) -> tuple[int | None, int | None]:
     kind, _, rest = name.partition(".")
     minimum, maximum = f"group.{kind}.min.{rest}", _MAXIMUM.get(name, f"group.{kind}.max.{rest}")
     return config.get(minimum) if minimum in BROKER else None, config.get(maximum) if maximum in BROKER else None
 
 
-def _check_bounds(name: str, value: int, config: "BrokerConfig") -> None:
+def _check_bounds(name: str, value: int, config: BrokerConfig) -> None:
     low, high = _bounds(name, config)
     if low is not None and high is not None:
         if not low <= value <= high:

@@ -32,7 +32,7 @@ _MINIMUMS = {
 _BUFFERS = ("socket.receive.buffer.bytes", "socket.send.buffer.bytes")
 
 
-def check_node(config: "BrokerConfig") -> None:
+def check_node(config: BrokerConfig) -> None:
     """Raises ConfigError if the node's roles, listeners or quorum are invalid, or a setting is not supported."""
     for name, least in _MINIMUMS.items():
         value = config.get(name)
@@ -52,7 +52,7 @@ def require(holds: bool, message: str) -> None:
         raise ConfigError(message)
 
 
-def _check_unsupported(config: "BrokerConfig") -> None:
+def _check_unsupported(config: BrokerConfig) -> None:
     require(
         config.broker_id in (-1, config.node_id),
         f"broker.id={config.broker_id}: must be the same as node.id={config.node_id}; leave broker.id out",
@@ -79,7 +79,7 @@ def _check_unsupported(config: "BrokerConfig") -> None:
     )
 
 
-def _check_listeners(config: "BrokerConfig") -> None:
+def _check_listeners(config: BrokerConfig) -> None:
     """Validates the listeners that this node binds against its process.roles."""
     setting = f"listeners={','.join(config.listeners)}"
     roles = set(config.process_roles)
@@ -105,7 +105,7 @@ def _check_listeners(config: "BrokerConfig") -> None:
         )
 
 
-def _check_clients(config: "BrokerConfig") -> None:
+def _check_clients(config: BrokerConfig) -> None:
     """Validates the advertised listeners and the inter-broker listener."""
     names = {endpoint.listener for endpoint in listeners(config)}
     advertised = advertised_names(config)
@@ -126,7 +126,7 @@ def _check_clients(config: "BrokerConfig") -> None:
     _check_inter_broker_listener(config, advertised)
 
 
-def _check_inter_broker_listener(config: "BrokerConfig", advertised: list[str]) -> None:
+def _check_inter_broker_listener(config: BrokerConfig, advertised: list[str]) -> None:
     name = config.inter_broker_listener_name
     if name is None:
         protocol = config.security_inter_broker_protocol
@@ -145,7 +145,7 @@ def _check_inter_broker_listener(config: "BrokerConfig", advertised: list[str]) 
     )
 
 
-def _check_quorum(config: "BrokerConfig") -> None:
+def _check_quorum(config: BrokerConfig) -> None:
     voters = config.controller_quorum_voters
     servers = bootstrap_controllers(config)
     setting = f"controller.quorum.voters={','.join(voters)}"

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 UNCLEAN_ENABLE = "unclean.leader.election.enable"
 
 
-def rules_of(image: MetadataImage, config: "BrokerConfig", topic: TopicImage, election: str | None = None) -> Rules:
+def rules_of(image: MetadataImage, config: BrokerConfig, topic: TopicImage, election: str | None = None) -> Rules:
     """Returns the topic's election rules.
 
     If `election` is None, the topic's unclean.leader.election.enable determines the election type.
@@ -44,7 +44,7 @@ def may_lead(image: MetadataImage, partition: PartitionImage) -> Callable[[int],
     return acceptable
 
 
-def allows_unclean(image: MetadataImage, config: "BrokerConfig", topic: str) -> bool:
+def allows_unclean(image: MetadataImage, config: BrokerConfig, topic: str) -> bool:
     return str(_topic_config(image, config, topic, UNCLEAN_ENABLE, config.node_id)).lower() == "true"
 
 
@@ -53,7 +53,7 @@ def elr_enabled(image: MetadataImage) -> bool:
     return allows_elr_records(features.metadata_version) and features.level(ELR_VERSION) >= 1
 
 
-def _topic_config(image: MetadataImage, config: "BrokerConfig", topic: str, name: str, node_id: int) -> object:
+def _topic_config(image: MetadataImage, config: BrokerConfig, topic: str, name: str, node_id: int) -> object:
     """Returns a node's effective value of a topic config whose broker synonym has the same name."""
     configs = image.configs
     for level in (configs.topic(topic), configs.broker(node_id), configs.broker("")):

@@ -49,7 +49,7 @@ Outcome = list[tuple[str, list[Elected]]]
 
 
 def elect_leaders(
-    image: MetadataImage, config: "BrokerConfig", election: ElectionType, wanted: Wanted | None
+    image: MetadataImage, config: BrokerConfig, election: ElectionType, wanted: Wanted | None
 ) -> Deciding[Outcome]:
     """Runs the requested elections.
 
@@ -73,7 +73,7 @@ def elect_leaders(
 
 
 def balance_leaders(
-    image: MetadataImage, config: "BrokerConfig", limit: int, postpones: Postpones | None = None
+    image: MetadataImage, config: BrokerConfig, limit: int, postpones: Postpones | None = None
 ) -> ControllerResult[bool]:
     """Moves leadership back to preferred replicas that are in sync.
 
@@ -90,7 +90,7 @@ def balance_leaders(
 
 
 def elect_uncleanly(
-    image: MetadataImage, config: "BrokerConfig", limit: int, postpones: Postpones | None = None
+    image: MetadataImage, config: BrokerConfig, limit: int, postpones: Postpones | None = None
 ) -> ControllerResult[bool]:
     """Elects leaders for leaderless partitions whose topic allows unclean elections.
 
@@ -108,7 +108,7 @@ def elect_uncleanly(
 
 class _Elections:
     def __init__(
-        self, image: MetadataImage, config: "BrokerConfig", election: ElectionType, postpones: Postpones | None = None
+        self, image: MetadataImage, config: BrokerConfig, election: ElectionType, postpones: Postpones | None = None
     ) -> None:
         self._postpones = postpones
         self.records: list[Message] = []
@@ -150,7 +150,7 @@ class _Elections:
             return partition.leader == partition.replicas[0]
         return partition.leader != NO_LEADER
 
-    def _change(self, topic: TopicImage, index: int, partition: PartitionImage) -> "PartitionChangeRecord | None":
+    def _change(self, topic: TopicImage, index: int, partition: PartitionImage) -> PartitionChangeRecord | None:
         election = PREFERRED if self._election == ElectionType.PREFERRED else UNCLEAN
         return partition_change(
             partition,

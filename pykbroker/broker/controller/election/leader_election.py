@@ -65,7 +65,7 @@ def partition_change(
     directories: Mapping[int, Uuid] | None = None,
     recovery_state: int | None = None,
     postpones: Postpones | None = None,
-) -> "PartitionChangeRecord | None":
+) -> PartitionChangeRecord | None:
     """Returns the record that sets the partition's ISR to `isr` and elects a leader, or None if nothing changes.
 
     `is_acceptable`: returns whether a broker may lead. `unclean_shutdown`: brokers that may have lost data.
@@ -139,7 +139,7 @@ def _target(
 
 
 def _elect(
-    record: "PartitionChangeRecord", partition: PartitionImage, target: _Target, election: Election, rules: Rules
+    record: PartitionChangeRecord, partition: PartitionImage, target: _Target, election: Election, rules: Rules
 ) -> _Target:
     if election.leader == partition.leader:
         return target
@@ -187,20 +187,20 @@ def _may_elect_last_known(partition: PartitionImage, target: _Target, rules: Rul
     return rules.elr_enabled and not target.isr and not target.elr and len(partition.last_known_elr) == 1
 
 
-def _set_elr(record: "PartitionChangeRecord", partition: PartitionImage, target: _Target, rules: Rules) -> None:
+def _set_elr(record: PartitionChangeRecord, partition: PartitionImage, target: _Target, rules: Rules) -> None:
     elr = target.elr if record.isr is None and rules.elr_enabled else ()
     if elr != partition.elr:
         record.eligible_leader_replicas = list(elr)
 
 
-def _bump_epoch_on_shrink(record: "PartitionChangeRecord", partition: PartitionImage, rules: Rules) -> None:
+def _bump_epoch_on_shrink(record: PartitionChangeRecord, partition: PartitionImage, rules: Rules) -> None:
     if not bumps_epoch_on_isr_shrink(rules.metadata_version) or record.leader != NO_LEADER_CHANGE or record.isr is None:
         return
     if not set(partition.isr) <= set(record.isr):
         record.leader = partition.leader
 
 
-def _set_last_known_leader(record: "PartitionChangeRecord", partition: PartitionImage, rules: Rules) -> None:
+def _set_last_known_leader(record: PartitionChangeRecord, partition: PartitionImage, rules: Rules) -> None:
     if not rules.elr_enabled:
         return
     if record.leader == NO_LEADER and not partition.last_known_elr:
@@ -212,7 +212,7 @@ def _set_last_known_leader(record: "PartitionChangeRecord", partition: Partition
         record.last_known_elr = []
 
 
-def _set_assignment(record: "PartitionChangeRecord", partition: PartitionImage, assignment: Assignment) -> None:
+def _set_assignment(record: PartitionChangeRecord, partition: PartitionImage, assignment: Assignment) -> None:
     if assignment.replicas != partition.replicas:
         record.replicas = list(assignment.replicas)
     if assignment.removing != partition.removing_replicas:
@@ -222,7 +222,7 @@ def _set_assignment(record: "PartitionChangeRecord", partition: PartitionImage, 
 
 
 def _set_directories(
-    record: "PartitionChangeRecord",
+    record: PartitionChangeRecord,
     partition: PartitionImage,
     replicas: tuple[int, ...],
     directory_of: Callable[[int], Uuid],
@@ -235,7 +235,7 @@ def _set_directories(
         record.directories = wanted
 
 
-def _is_empty(record: "PartitionChangeRecord") -> bool:
+def _is_empty(record: PartitionChangeRecord) -> bool:
     return (
         record.isr is None
         and record.leader == NO_LEADER_CHANGE

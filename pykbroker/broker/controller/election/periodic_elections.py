@@ -38,14 +38,14 @@ class _Task:
 class PeriodicElections:
     """Tracks when each periodic election is due."""
 
-    def __init__(self, config: "BrokerConfig", now: float) -> None:
+    def __init__(self, config: BrokerConfig, now: float) -> None:
         self._config = config
         self._unclean = _Task(self._elect_unclean, config.unclean_leader_election_interval_ms / 1000, now)
         self._tasks = [self._unclean]
         if config.auto_leader_rebalance_enable:
             self._tasks.append(_Task(self._elect_preferred, config.leader_imbalance_check_interval_seconds, now))
 
-    def on_committed(self, delta: "MetadataDelta", image: MetadataImage, now: float) -> bool:
+    def on_committed(self, delta: MetadataDelta, image: MetadataImage, now: float) -> bool:
         """Makes the unclean elections due if their config has changed in ZooKeeper mode, and returns whether it did.
 
         Kafka's KRaft controller waits for the periodic task instead.
@@ -62,13 +62,13 @@ class PeriodicElections:
     def next_deadline(self) -> float:
         return min(task.deadline for task in self._tasks)
 
-    def due(self, now: float, postpones: "Callable[[], Postpones | None]" = lambda: None) -> Iterator[Decide]:
+    def due(self, now: float, postpones: Callable[[], Postpones | None] = lambda: None) -> Iterator[Decide]:
         """Yields the elections that are due. The caller submits them one at a time."""
         for task in self._tasks:
             if task.deadline <= now:
                 yield self._rescheduling(task, now, postpones)
 
-    def _rescheduling(self, task: _Task, now: float, postpones: "Callable[[], Postpones | None]") -> Decide:
+    def _rescheduling(self, task: _Task, now: float, postpones: Callable[[], Postpones | None]) -> Decide:
         def decide(image: MetadataImage) -> ControllerResult[bool]:
             result = task.decide(image, postpones())
             task.deadline = now if result.response else now + task.interval
@@ -76,12 +76,12 @@ class PeriodicElections:
 
         return decide
 
-    def _elect_preferred(self, image: MetadataImage, postpones: "Postpones | None") -> ControllerResult[bool]:
+    def _elect_preferred(self, image: MetadataImage, postpones: Postpones | None) -> ControllerResult[bool]:
         from pykbroker.broker.controller.election.elections import balance_leaders
 
         return balance_leaders(image, self._config, MAX_ELECTIONS, postpones)
 
-    def _elect_unclean(self, image: MetadataImage, postpones: "Postpones | None") -> ControllerResult[bool]:
+    def _elect_unclean(self, image: MetadataImage, postpones: Postpones | None) -> ControllerResult[bool]:
         from pykbroker.broker.controller.election.elections import elect_uncleanly
 
         return elect_uncleanly(image, self._config, MAX_ELECTIONS, postpones)

@@ -13,30 +13,30 @@ if TYPE_CHECKING:
 _RESPONSE_BODY_OFFSET: Final = 9  # position of the body in an encoded OffsetCommit response frame
 
 
-def join_error(member_id: str, code: int) -> "JoinGroupResponse":
+def join_error(member_id: str, code: int) -> JoinGroupResponse:
     from pykbroker.protocol.messages.join_group import JoinGroupResponse
 
     return JoinGroupResponse(member_id=member_id, error_code=code)
 
 
-def sync_error(code: int) -> "SyncGroupResponse":
+def sync_error(code: int) -> SyncGroupResponse:
     from pykbroker.protocol.messages.sync_group import SyncGroupResponse
 
     return SyncGroupResponse(error_code=code)
 
 
-def heartbeat_error(code: int) -> "HeartbeatResponse":
+def heartbeat_error(code: int) -> HeartbeatResponse:
     from pykbroker.protocol.messages.heartbeat import HeartbeatResponse
 
     return HeartbeatResponse(error_code=code)
 
 
-def heartbeat_error_response(code: int) -> "HeartbeatResponse":
+def heartbeat_error_response(code: int) -> HeartbeatResponse:
     """Builds an error response. COORDINATOR_LOAD_IN_PROGRESS becomes success, so that members do not rejoin."""
     return heartbeat_error(0 if code == ErrorCode.COORDINATOR_LOAD_IN_PROGRESS else code)
 
 
-def with_error_code(reply: bytearray, version: int, code: int) -> "OffsetCommitResponse":
+def with_error_code(reply: bytearray, version: int, code: int) -> OffsetCommitResponse:
     """Decodes a pre-encoded OffsetCommit response and sets `code` on every partition."""
     from pykbroker.protocol.messages.offset_commit import OffsetCommitResponse
 
@@ -47,7 +47,7 @@ def with_error_code(reply: bytearray, version: int, code: int) -> "OffsetCommitR
     return response
 
 
-def commit_error(request: "OffsetCommitRequest", code: int) -> "OffsetCommitResponse":
+def commit_error(request: OffsetCommitRequest, code: int) -> OffsetCommitResponse:
     """Builds a response with `code` for every partition, because OffsetCommit has no top-level error field."""
     from pykbroker.protocol.messages.offset_commit import (
         OffsetCommitResponse,

@@ -27,9 +27,9 @@ class GroupSettings:
 
     def __init__(
         self,
-        config: "BrokerConfig",
-        image: "Callable[[], MetadataImage]",
-        current: "Callable[[], BrokerConfig] | None" = None,
+        config: BrokerConfig,
+        image: Callable[[], MetadataImage],
+        current: Callable[[], BrokerConfig] | None = None,
     ) -> None:
         """`config` is the broker's startup config. `current` returns it with dynamic configs applied."""
         self._config = config
@@ -37,7 +37,7 @@ class GroupSettings:
         self._current = current or (lambda: config)
         self._read_assignors(config)
 
-    def _read_assignors(self, config: "BrokerConfig") -> None:
+    def _read_assignors(self, config: BrokerConfig) -> None:
         raise NotImplementedError
 
     def session_timeout_ms(self, group_id: str) -> int:
@@ -49,7 +49,7 @@ class GroupSettings:
         name = f"{self.PROTOCOL}.assignment.interval.ms"
         return self._of(group_id, name, self._current().get(f"group.{name}"))
 
-    def is_too_soon_to_assign(self, group: "ModernGroup", now_ms: int) -> bool:
+    def is_too_soon_to_assign(self, group: ModernGroup, now_ms: int) -> bool:
         assigned_at = group.epochs.assigned_at
         return bool(assigned_at) and age_ms(assigned_at, now_ms) < self.assignment_interval_ms(group.group_id)
 
@@ -58,7 +58,7 @@ class GroupSettings:
         name = f"{self.PROTOCOL}.heartbeat.interval.ms"
         return self._of(group_id, name, self._config.get(f"group.{name}"))
 
-    def next_heartbeat_ms(self, group: "ModernGroup", now_ms: int, *, is_converging: bool) -> int:
+    def next_heartbeat_ms(self, group: ModernGroup, now_ms: int, *, is_converging: bool) -> int:
         """Returns the heartbeat interval for a response. `is_converging` is true if the member's state is changing.
 
         Members learn of a new assignment only from a heartbeat. So unlike in Kafka, the default interval is short while

@@ -91,12 +91,12 @@ class GroupShard:
 
     def __init__(
         self,
-        config: "BrokerConfig",
-        clock: "Clock",
+        config: BrokerConfig,
+        clock: Clock,
         new_id: Callable[[], str] = random_id,
         image: Callable[[], MetadataImage] = MetadataImage.empty,
-        current: "Callable[[], BrokerConfig] | None" = None,
-        authorizer: "StandardAuthorizer | None" = None,
+        current: Callable[[], BrokerConfig] | None = None,
+        authorizer: StandardAuthorizer | None = None,
         restored_ms: Callable[[], int | None] = lambda: None,
     ) -> None:
         """`config` is the broker's startup config. `current` returns it with dynamic configs applied."""
@@ -143,15 +143,15 @@ class GroupShard:
         self._ends_emptied_groups = release is not None and "groups_end_with_offsets" in release.behaviours
 
     @property
-    def consumers(self) -> "ConsumerGroups":
+    def consumers(self) -> ConsumerGroups:
         return self._modern.consumers
 
     @property
-    def shares(self) -> "ShareGroups":
+    def shares(self) -> ShareGroups:
         return self._modern.shares
 
     @property
-    def streams(self) -> "StreamsGroups":
+    def streams(self) -> StreamsGroups:
         return self._modern.streams
 
     # -- replay
@@ -266,7 +266,7 @@ class GroupShard:
         self._schedule_expiration(_EXPIRATION_PAUSE if self._expiring else self._check_interval)
         return out
 
-    def delete_offsets(self, request: "OffsetDeleteRequest") -> Outcome["OffsetDeleteResponse"]:
+    def delete_offsets(self, request: OffsetDeleteRequest) -> Outcome[OffsetDeleteResponse]:
         """Handles OffsetDelete. Raises KafkaError."""
         out = self._writer.delete(request)
         if self._ends_emptied_groups and request.topics:
@@ -292,7 +292,7 @@ class GroupShard:
             yield out
         yield Outcome(records=self._modern.topics_deleted(topic_id for _, topic_id in deleted))
 
-    def delete_groups(self, group_ids: Iterable[str]) -> Outcome[list["DeletableGroupResult"]]:
+    def delete_groups(self, group_ids: Iterable[str]) -> Outcome[list[DeletableGroupResult]]:
         from pykbroker.protocol.messages.delete_groups import DeletableGroupResult
 
         out: Outcome[list[DeletableGroupResult]] = Outcome([])
@@ -311,13 +311,13 @@ class GroupShard:
             raise KafkaError(ErrorCode.NON_EMPTY_GROUP)
         return [*self._writer.delete_all(group_id), *self._remove_group(group)]
 
-    def _remove_group(self, group: "Group") -> list[CoordinatorRecord]:
+    def _remove_group(self, group: Group) -> list[CoordinatorRecord]:
         """Returns the group's tombstones. Also cancels its timer, which could affect a new group with the same id."""
         if group.group_type == STREAMS:
             self.streams.timers.forget_group(group.group_id)
         return group_tombstones(group)
 
-    def describe_consumer_group(self, group_id: str) -> "DescribedConsumerGroup":
+    def describe_consumer_group(self, group_id: str) -> DescribedConsumerGroup:
         """Describes a consumer group. Raises KafkaError GROUP_ID_NOT_FOUND."""
         from pykbroker.broker.coordinator.group.consumer.describe import described_consumer
 
@@ -326,7 +326,7 @@ class GroupShard:
         self._order(entry.members, "member_id")
         return entry
 
-    def describe_share_group(self, group_id: str) -> "DescribedShareGroup":
+    def describe_share_group(self, group_id: str) -> DescribedShareGroup:
         """Describes a share group. Raises KafkaError GROUP_ID_NOT_FOUND."""
         from pykbroker.broker.coordinator.group.share.describe import described_share
 
@@ -334,7 +334,7 @@ class GroupShard:
         self._order(entry.members, "member_id")
         return entry
 
-    def describe_streams_group(self, group_id: str) -> "DescribedStreamsGroup":
+    def describe_streams_group(self, group_id: str) -> DescribedStreamsGroup:
         """Describes a streams group. Raises KafkaError GROUP_ID_NOT_FOUND."""
         from pykbroker.broker.coordinator.group.streams.describe import described_streams
 
@@ -350,7 +350,7 @@ class GroupShard:
 
     # -- queries
 
-    def list_groups(self, states: frozenset[str], types: frozenset[str]) -> Iterator["ListedGroup"]:
+    def list_groups(self, states: frozenset[str], types: frozenset[str]) -> Iterator[ListedGroup]:
         """Yields the groups that match the lower-case filters. An empty filter matches every group.
 
         The set of groups is fixed at the start, but each group's state is read when it is yielded.
@@ -369,10 +369,10 @@ class GroupShard:
                     group_type=group.group_type,
                 )
 
-    def describe_groups(self, api_version: int, group_ids: Iterable[str]) -> list["DescribedGroup"]:
+    def describe_groups(self, api_version: int, group_ids: Iterable[str]) -> list[DescribedGroup]:
         return [self._describe(api_version, group_id) for group_id in group_ids]
 
-    def _describe(self, api_version: int, group_id: str) -> "DescribedGroup":
+    def _describe(self, api_version: int, group_id: str) -> DescribedGroup:
         from pykbroker.broker.coordinator.group.classic.describe import described
         from pykbroker.protocol.messages.describe_groups import DescribedGroup
 
@@ -385,7 +385,7 @@ class GroupShard:
             return entry
 
 
-def _listed_state(group: "Group") -> str:
+def _listed_state(group: Group) -> str:
     return group.state if isinstance(group, ClassicGroup) else group.committed_state
 
 
@@ -394,7 +394,7 @@ def _filtered_as(state: str) -> str:
     return "not_ready" if state == NOT_READY else state.lower()
 
 
-def group_tombstones(group: "Group") -> list[CoordinatorRecord]:
+def group_tombstones(group: Group) -> list[CoordinatorRecord]:
     if isinstance(group, ConsumerGroup):
         from pykbroker.broker.coordinator.group.consumer.records import group_tombstones as of_consumers
 
@@ -410,7 +410,7 @@ def group_tombstones(group: "Group") -> list[CoordinatorRecord]:
     return [classic_group_tombstone(group.group_id)]
 
 
-def _modernized(value: "LegacyOffsetCommitValue | None") -> OffsetCommitValue | None:
+def _modernized(value: LegacyOffsetCommitValue | None) -> OffsetCommitValue | None:
     """Converts a Kafka 0.8 offset record, which has only an offset, metadata and a timestamp."""
     if value is None:
         return None

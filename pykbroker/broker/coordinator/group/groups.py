@@ -22,13 +22,13 @@ class Groups:
 
     __slots__ = ("_table", "get")
 
-    get: "Callable[[str], Group | None]"
+    get: Callable[[str], Group | None]
 
     def __init__(self, timeline: Timeline) -> None:
         self._table: TimelineDict[str, Group] = TimelineDict(timeline)
         self.get = self._table.get
 
-    def require(self, group_id: str, *, committed: bool = False) -> "Group":
+    def require(self, group_id: str, *, committed: bool = False) -> Group:
         """Returns a group of any type. Raises KafkaError GROUP_ID_NOT_FOUND."""
         group = self._table.committed_get(group_id) if committed else self._table.get(group_id)
         if group is None:
@@ -53,33 +53,33 @@ class Groups:
             raise KafkaError(ErrorCode.GROUP_ID_NOT_FOUND, f"Group {group_id} is not a consumer group.")
         return group
 
-    def require_share(self, group_id: str) -> "ShareGroup":
+    def require_share(self, group_id: str) -> ShareGroup:
         """Returns a committed share group. Raises KafkaError GROUP_ID_NOT_FOUND."""
         group = self.require(group_id, committed=True)
         if group.group_type != SHARE:
             raise KafkaError(ErrorCode.GROUP_ID_NOT_FOUND, f"Group {group_id} is not a share group.")
         return group
 
-    def require_streams(self, group_id: str) -> "StreamsGroup":
+    def require_streams(self, group_id: str) -> StreamsGroup:
         """Returns a committed streams group. Raises KafkaError GROUP_ID_NOT_FOUND."""
         group = self.require(group_id, committed=True)
         if group.group_type != STREAMS:
             raise KafkaError(ErrorCode.GROUP_ID_NOT_FOUND, f"Group {group_id} is not a streams group.")
         return group
 
-    def put(self, group: "Group") -> None:
+    def put(self, group: Group) -> None:
         self._table[group.group_id] = group
 
-    def remove(self, group_id: str) -> "Group | None":
+    def remove(self, group_id: str) -> Group | None:
         return self._table.pop(group_id)
 
-    def committed(self) -> "list[Group]":
+    def committed(self) -> list[Group]:
         return [group for _, group in self._table.committed_items()]
 
     def ids(self) -> list[str]:
         return list(self._table)
 
-    def __iter__(self) -> "Iterator[Group]":
+    def __iter__(self) -> Iterator[Group]:
         return (group for _, group in self._table.items())
 
     def __len__(self) -> int:

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 _MAX_TOPICS = 200
 
 
-def note_join(ctx: RequestContext, request: "JoinGroupRequest", member_id: str) -> None:
+def note_join(ctx: RequestContext, request: JoinGroupRequest, member_id: str) -> None:
     if ctx.history is None:
         return
     membership = ctx.history.membership(request.group_id, member_id)
@@ -25,7 +25,7 @@ def note_join(ctx: RequestContext, request: "JoinGroupRequest", member_id: str) 
     membership.subscription = _small(request.protocols[0].metadata) if is_consumer else None
 
 
-def note_sync(ctx: RequestContext, request: "SyncGroupRequest", response: "SyncGroupResponse", now: float) -> None:
+def note_sync(ctx: RequestContext, request: SyncGroupRequest, response: SyncGroupResponse, now: float) -> None:
     if ctx.history is not None and not response.error_code:
         membership = ctx.history.membership(request.group_id, request.member_id)
         membership.on_assignment(None if membership.subscription is None else _small(response.assignment), now)
@@ -35,7 +35,7 @@ def _small(encoded: bytes) -> bytes | None:
     return bytes(encoded) if len(encoded) <= MAX_PROTOCOL_BYTES else None
 
 
-def note_leave(ctx: RequestContext, group: str, members: "list[MemberIdentity]") -> None:
+def note_leave(ctx: RequestContext, group: str, members: list[MemberIdentity]) -> None:
     """Ignores a tool that removes other members, which names them by their instance ids or names several."""
     if ctx.history is not None and len(members) == 1 and members[0].member_id:
         ctx.history.membership(group, members[0].member_id).left_at = ctx.received_at
@@ -64,7 +64,7 @@ def note_heartbeat(ctx: RequestContext, request: Any, response: Any, now: float)
             membership.on_assignment(partitions if sum(map(len, partitions.values())) <= MAX_ENTRIES else None, now)
 
 
-def note_offset_fetch(ctx: RequestContext, group: str, response: "OffsetFetchResponseGroup") -> None:
+def note_offset_fetch(ctx: RequestContext, group: str, response: OffsetFetchResponseGroup) -> None:
     if ctx.history is None or not response.topics:
         return
     stored = ctx.history.membership(group).stored

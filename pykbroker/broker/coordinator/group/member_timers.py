@@ -21,7 +21,7 @@ class RebalanceTimer(NamedTuple):
     timeout_ms: int
 
 
-def session_timer(group: "Group", member_id: str) -> tuple[str, str, str]:
+def session_timer(group: Group, member_id: str) -> tuple[str, str, str]:
     """Returns the key of the timer that removes the member if it sends no heartbeat."""
     if isinstance(group, ClassicGroup):
         return heartbeat_timer(group.group_id, member_id)
@@ -37,7 +37,7 @@ def session_timer(group: "Group", member_id: str) -> tuple[str, str, str]:
     return SHARE_SESSION, group.group_id, member_id
 
 
-def rebalance_timers(group: "Group", member_id: str) -> Iterator[RebalanceTimer]:
+def rebalance_timers(group: Group, member_id: str) -> Iterator[RebalanceTimer]:
     """Yields the rebalance timers that apply to the member, whether or not they are running. Share groups have none."""
     group_id = group.group_id
     if isinstance(group, ClassicGroup):

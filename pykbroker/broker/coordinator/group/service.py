@@ -83,14 +83,14 @@ class GroupCoordinatorService:
 
     def __init__(
         self,
-        config: "BrokerConfig",
-        clock: "Clock",
-        writer: "PartitionWriter",
+        config: BrokerConfig,
+        clock: Clock,
+        writer: PartitionWriter,
         offsets_partitions: Callable[[], int | None] = lambda: None,
-        new_shard: "Callable[[], GroupShard] | None" = None,
-        image: "Callable[[], MetadataImage] | None" = None,
-        current: "Callable[[], BrokerConfig] | None" = None,
-        authorizer: "StandardAuthorizer | None" = None,
+        new_shard: Callable[[], GroupShard] | None = None,
+        image: Callable[[], MetadataImage] | None = None,
+        current: Callable[[], BrokerConfig] | None = None,
+        authorizer: StandardAuthorizer | None = None,
         restored_ms: Callable[[], int | None] = lambda: None,
     ) -> None:
         self._config = config
@@ -148,7 +148,7 @@ class GroupCoordinatorService:
             self._partitions = self._offsets_partitions()
         return partition_for_id(group_id, self._partitions or self._config.offsets_topic_num_partitions)
 
-    async def _write[T](self, group_id: str, operation: "Callable[[GroupShard], Outcome[T]]") -> T | None:
+    async def _write[T](self, group_id: str, operation: Callable[[GroupShard], Outcome[T]]) -> T | None:
         """Runs an operation on the group's shard. Inlines runtime.write, to save a coroutine on this hot path."""
         outcome, waiter = self.runtime.begin(self.partition_for(group_id), operation)
         if waiter is not None:
@@ -156,8 +156,8 @@ class GroupCoordinatorService:
         return outcome.response
 
     def _run_and_respond[T](
-        self, group_id: str, operation: "Callable[[GroupShard], Outcome[T]]", rejected: Callable[[int], T]
-    ) -> "NowOrLater[T]":
+        self, group_id: str, operation: Callable[[GroupShard], Outcome[T]], rejected: Callable[[int], T]
+    ) -> NowOrLater[T]:
         """Runs an operation on the group's shard, and returns the response synchronously if possible.
 
         `rejected` builds the response for an error code.
@@ -171,13 +171,13 @@ class GroupCoordinatorService:
 
     # -- membership
 
-    def note_lookup(self, ctx: "RequestContext", group_id: str) -> None:
+    def note_lookup(self, ctx: RequestContext, group_id: str) -> None:
         """Records that a client has looked up the group's coordinator, if that is this broker."""
         partition = self.partition_for(group_id)
         if self.runtime.is_active(partition):
             self.runtime.shard(partition).classic.rebalancer.note_lookup(group_id, (ctx.client_host, ctx.client_port))
 
-    async def join_group(self, ctx: "RequestContext", request: "JoinGroupRequest") -> "JoinGroupResponse":
+    async def join_group(self, ctx: RequestContext, request: JoinGroupRequest) -> JoinGroupResponse:
         from pykbroker.broker.coordinator.group.classic.join import protocols_of
 
         code = self._check_join(request)
@@ -198,7 +198,7 @@ class GroupCoordinatorService:
         self.on_heard(ctx, request.group_id, response.member_id)
         return response
 
-    def _check_join(self, request: "JoinGroupRequest") -> ErrorCode:
+    def _check_join(self, request: JoinGroupRequest) -> ErrorCode:
         if not request.group_id:
             return ErrorCode.INVALID_GROUP_ID
         lowest, highest = self._config.group_min_session_timeout_ms, self._config.group_max_session_timeout_ms
@@ -206,7 +206,7 @@ class GroupCoordinatorService:
             return ErrorCode.INVALID_SESSION_TIMEOUT
         return ErrorCode.NONE
 
-    async def sync_group(self, ctx: "RequestContext", request: "SyncGroupRequest") -> "SyncGroupResponse":
+    async def sync_group(self, ctx: RequestContext, request: SyncGroupRequest) -> SyncGroupResponse:
         if not request.group_id:
             return sync_error(ErrorCode.INVALID_GROUP_ID)
         reply: Pending[SyncGroupResponse] = Pending()
@@ -216,7 +216,7 @@ class GroupCoordinatorService:
             reply.try_complete(sync_error(client_error(error.code)))
         return await reply.wait()
 
-    def heartbeat(self, ctx: "RequestContext", request: "HeartbeatRequest") -> "NowOrLater[HeartbeatResponse]":
+    def heartbeat(self, ctx: RequestContext, request: HeartbeatRequest) -> NowOrLater[HeartbeatResponse]:
         if not request.group_id:
             return heartbeat_error(ErrorCode.INVALID_GROUP_ID)
         self.on_heard(ctx, request.group_id, request.member_id)
@@ -224,7 +224,7 @@ class GroupCoordinatorService:
             request.group_id, lambda shard: shard.classic.heartbeat(request), heartbeat_error_response
         )
 
-    async def leave_group(self, ctx: "RequestContext", request: "LeaveGroupRequest") -> "LeaveGroupResponse":
+    async def leave_group(self, ctx: RequestContext, request: LeaveGroupRequest) -> LeaveGroupResponse:
         """Handles LeaveGroup. `request` must list its `members`, as in version 3 and later."""
         from pykbroker.protocol.messages.leave_group import LeaveGroupResponse, MemberResponse
 
@@ -244,8 +244,8 @@ class GroupCoordinatorService:
             return LeaveGroupResponse(members=entries)
 
     async def consumer_group_heartbeat(
-        self, ctx: "RequestContext", request: "ConsumerGroupHeartbeatRequest", *, has_fault: bool = False
-    ) -> "ConsumerGroupHeartbeatResponse":
+        self, ctx: RequestContext, request: ConsumerGroupHeartbeatRequest, *, has_fault: bool = False
+    ) -> ConsumerGroupHeartbeatResponse:
         """Handles ConsumerGroupHeartbeat. Raises KafkaError."""
         self._check_consumer_heartbeat(request, ctx.api_version)
         try:
@@ -276,7 +276,7 @@ class GroupCoordinatorService:
             raise error_for_client(error) from error
 
     async def learn(
-        self, group_id: str, hasher: "Callable[[GroupShard], MetadataHasher]", names: Collection[str]
+        self, group_id: str, hasher: Callable[[GroupShard], MetadataHasher], names: Collection[str]
     ) -> frozenset[str] | None:
         """Hashes a large subscription in a thread, so that the heartbeat finds the hash cached.
 
@@ -293,8 +293,8 @@ class GroupCoordinatorService:
         return pending
 
     async def streams_group_heartbeat(
-        self, ctx: "RequestContext", request: "StreamsGroupHeartbeatRequest"
-    ) -> "HeartbeatResult":
+        self, ctx: RequestContext, request: StreamsGroupHeartbeatRequest
+    ) -> HeartbeatResult:
         """Handles StreamsGroupHeartbeat. Raises KafkaError."""
         from pykbroker.broker.coordinator.group.streams.checks import check_heartbeat
 
@@ -312,7 +312,7 @@ class GroupCoordinatorService:
         except KafkaError as error:
             raise error_for_client(error) from error
 
-    def _check_consumer_heartbeat(self, request: "ConsumerGroupHeartbeatRequest", version: int) -> None:
+    def _check_consumer_heartbeat(self, request: ConsumerGroupHeartbeatRequest, version: int) -> None:
         """Validates the request. Raises KafkaError INVALID_REQUEST, UNSUPPORTED_ASSIGNOR."""
         if self._check_heartbeat is None:
             from pykbroker.broker.coordinator.group.consumer.checks import check_heartbeat
@@ -325,16 +325,16 @@ class GroupCoordinatorService:
     # -- offsets
 
     def offset_commit(
-        self, ctx: "RequestContext", request: "OffsetCommitRequest"
-    ) -> "NowOrLater[OffsetCommitResponse]":
+        self, ctx: RequestContext, request: OffsetCommitRequest
+    ) -> NowOrLater[OffsetCommitResponse]:
         """Handles OffsetCommit. The request's topics must exist and have both name and id set."""
 
-        def commit(shard: "GroupShard") -> "Outcome[OffsetCommitResponse]":
+        def commit(shard: GroupShard) -> Outcome[OffsetCommitResponse]:
             outcome = shard.commit_offsets(ctx.api_version, request)
             note_commit(ctx, request, _present(outcome.response).topics)
             return outcome
 
-        def rejected(code: int) -> "OffsetCommitResponse":
+        def rejected(code: int) -> OffsetCommitResponse:
             if ctx.history is not None:
                 ctx.history.on_error(ctx.api_key, code)
             return commit_error(request, code)
@@ -342,15 +342,15 @@ class GroupCoordinatorService:
         return self._run_and_respond(request.group_id, commit, rejected)
 
     def commit_sizes(
-        self, group_id: str, parts: "Iterable[OffsetCommitRequest | TxnOffsetCommitRequest]"
+        self, group_id: str, parts: Iterable[OffsetCommitRequest | TxnOffsetCommitRequest]
     ) -> Iterator[int]:
         """Yields the size of a commit's batch after each part is added. Raises KafkaError or ValueError."""
         shard = self.runtime.shard(self.partition_for(group_id))
         return batch_sizes(map(shard.commit_records, parts), frame_group_record)
 
     def offset_commit_plain(
-        self, ctx: "RequestContext", committer: "Committer", entries: "list[PartitionCommit]", response: bytearray
-    ) -> "NowOrLater[bytearray | OffsetCommitResponse]":
+        self, ctx: RequestContext, committer: Committer, entries: list[PartitionCommit], response: bytearray
+    ) -> NowOrLater[bytearray | OffsetCommitResponse]:
         """Commits offsets that `read_plain_commit` parsed. Use this fast path only if `takes_plain_commits` is true."""
         version, history = ctx.api_version, ctx.history
         try:
@@ -371,8 +371,8 @@ class GroupCoordinatorService:
         return _when_committed(waiter, response, lambda code: with_error_code(response, version, code))
 
     async def offset_fetch(
-        self, ctx: "RequestContext", request: "OffsetFetchRequestGroup", require_stable: bool
-    ) -> "OffsetFetchResponseGroup":
+        self, ctx: RequestContext, request: OffsetFetchRequestGroup, require_stable: bool
+    ) -> OffsetFetchResponseGroup:
         """Fetches one group's offsets. Topics need a name and may have an id. Raises KafkaError for group errors."""
         from pykbroker.broker.coordinator.shard import Outcome
 
@@ -389,8 +389,8 @@ class GroupCoordinatorService:
             raise KafkaError(client_error(error.code)) from error
 
     async def txn_offset_commit(
-        self, ctx: "RequestContext", request: "TxnOffsetCommitRequest", guard: object | None
-    ) -> "TxnOffsetCommitResponse":
+        self, ctx: RequestContext, request: TxnOffsetCommitRequest, guard: object | None
+    ) -> TxnOffsetCommitResponse:
         """Handles TxnOffsetCommit. The request's topics must exist. Raises KafkaError.
 
         `guard` proves that the group's offsets partition is in the transaction.
@@ -404,11 +404,11 @@ class GroupCoordinatorService:
         note_commit(ctx, request, _present(response).topics, is_transactional=True)
         return _present(response)
 
-    def write_marker(self, partition: int, marker: "Marker") -> "Pending[None] | None":
+    def write_marker(self, partition: int, marker: Marker) -> Pending[None] | None:
         """Writes a transaction marker. Returns a Pending for the commit, or None if committed. Raises KafkaError."""
         return self.runtime.begin(partition, lambda _: _marker(marker))[1]
 
-    async def offset_delete(self, ctx: "RequestContext", request: "OffsetDeleteRequest") -> "OffsetDeleteResponse":
+    async def offset_delete(self, ctx: RequestContext, request: OffsetDeleteRequest) -> OffsetDeleteResponse:
         """Handles OffsetDelete. The request's topics must exist."""
         from pykbroker.protocol.messages.offset_delete import OffsetDeleteResponse
 
@@ -422,7 +422,7 @@ class GroupCoordinatorService:
 
     # -- listing, describing and deleting groups
 
-    async def list_groups(self, ctx: "RequestContext", request: "ListGroupsRequest") -> "ListGroupsResponse":
+    async def list_groups(self, ctx: RequestContext, request: ListGroupsRequest) -> ListGroupsResponse:
         from pykbroker.protocol.messages.list_groups import ListGroupsResponse
 
         states = await _names(request.states_filter)
@@ -438,7 +438,7 @@ class GroupCoordinatorService:
                 await pause_after(len(response.groups))
         return response
 
-    async def describe_groups(self, ctx: "RequestContext", group_ids: Iterable[str]) -> "list[DescribedGroup]":
+    async def describe_groups(self, ctx: RequestContext, group_ids: Iterable[str]) -> list[DescribedGroup]:
         """Describes classic groups, in request order."""
         from pykbroker.protocol.messages.describe_groups import DescribedGroup
 
@@ -452,13 +452,13 @@ class GroupCoordinatorService:
             await pause_after(len(entries))
         return entries
 
-    async def describe_consumer_groups(self, group_ids: Iterable[str]) -> "list[DescribedConsumerGroup]":
+    async def describe_consumer_groups(self, group_ids: Iterable[str]) -> list[DescribedConsumerGroup]:
         """Describes consumer groups, in request order."""
         from pykbroker.protocol.messages.consumer_group_describe import DescribedGroup
 
         return await self.describe_each(group_ids, lambda shard: shard.describe_consumer_group, DescribedGroup)
 
-    async def describe_streams_groups(self, group_ids: Iterable[str]) -> "list[DescribedStreamsGroup]":
+    async def describe_streams_groups(self, group_ids: Iterable[str]) -> list[DescribedStreamsGroup]:
         """Describes streams groups, in request order."""
         from pykbroker.protocol.messages.streams_group_describe import DescribedGroup
 
@@ -467,7 +467,7 @@ class GroupCoordinatorService:
     async def describe_each[T](
         self,
         group_ids: Iterable[str],
-        method: "Callable[[GroupShard], Callable[[str], T]]",
+        method: Callable[[GroupShard], Callable[[str], T]],
         error_entry: Callable[..., T],
         message: Callable[[KafkaError], str | None] = _message_if_not_found,
     ) -> list[T]:
@@ -485,7 +485,7 @@ class GroupCoordinatorService:
                 entries.append(error_entry(group_id=group_id, error_code=code, error_message=message(error)))
         return entries
 
-    async def delete_groups(self, ctx: "RequestContext", group_ids: Iterable[str]) -> "list[DeletableGroupResult]":
+    async def delete_groups(self, ctx: RequestContext, group_ids: Iterable[str]) -> list[DeletableGroupResult]:
         """Deletes groups, with one operation per offsets partition. `group_ids` must be distinct."""
         from pykbroker.protocol.messages.delete_groups import DeletableGroupResult
 
@@ -504,13 +504,13 @@ class GroupCoordinatorService:
 
 
 def _new_shard(
-    config: "BrokerConfig",
-    clock: "Clock",
-    image: "Callable[[], MetadataImage] | None",
-    current: "Callable[[], BrokerConfig] | None",
-    authorizer: "StandardAuthorizer | None",
+    config: BrokerConfig,
+    clock: Clock,
+    image: Callable[[], MetadataImage] | None,
+    current: Callable[[], BrokerConfig] | None,
+    authorizer: StandardAuthorizer | None,
     restored_ms: Callable[[], int | None],
-) -> "GroupShard":
+) -> GroupShard:
     """Creates a shard. Imports its module lazily, so that a broker without groups starts faster."""
     from pykbroker.broker.coordinator.group.group_shard import GroupShard
     from pykbroker.broker.metadata.image import MetadataImage
@@ -519,7 +519,7 @@ def _new_shard(
     return GroupShard(config, clock, image=image, current=current, authorizer=authorizer, restored_ms=restored_ms)
 
 
-def _learn(hasher: "MetadataHasher", names: Collection[str]) -> frozenset[str]:
+def _learn(hasher: MetadataHasher, names: Collection[str]) -> frozenset[str]:
     from pykbroker.broker.coordinator.group.modern.member import prepared
 
     topics = prepared(names)
@@ -527,7 +527,7 @@ def _learn(hasher: "MetadataHasher", names: Collection[str]) -> frozenset[str]:
     return topics
 
 
-def _is_large(topology: "Topology") -> bool:
+def _is_large(topology: Topology) -> bool:
     """Returns whether configuring the topology's topics would take more than a few milliseconds."""
     from pykbroker.broker.coordinator.group.streams.topology import sizes
 
@@ -535,8 +535,8 @@ def _is_large(topology: "Topology") -> bool:
 
 
 def _next_heartbeat(
-    request: "ConsumerGroupHeartbeatRequest", response: "ConsumerGroupHeartbeatResponse"
-) -> "ConsumerGroupHeartbeatRequest":
+    request: ConsumerGroupHeartbeatRequest, response: ConsumerGroupHeartbeatResponse
+) -> ConsumerGroupHeartbeatRequest:
     """Builds the heartbeat that the member would send after joining, while it owns no partitions."""
     from pykbroker.protocol.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatRequest
 
@@ -549,7 +549,7 @@ def _next_heartbeat(
     )
 
 
-def _marker(marker: "Marker") -> "Outcome[None]":
+def _marker(marker: Marker) -> Outcome[None]:
     from pykbroker.broker.coordinator.shard import Outcome
 
     out: Outcome[None] = Outcome()
@@ -557,7 +557,7 @@ def _marker(marker: "Marker") -> "Outcome[None]":
     return out
 
 
-def _deletion(group_ids: list[str]) -> "Callable[[GroupShard], Outcome[list[DeletableGroupResult]]]":
+def _deletion(group_ids: list[str]) -> Callable[[GroupShard], Outcome[list[DeletableGroupResult]]]:
     return lambda shard: shard.delete_groups(group_ids)
 
 

@@ -53,25 +53,25 @@ class StateTopic(Protocol):
 class StatePersister:
     """A Persister that retries. A partition that still fails after the last attempt keeps its error in the response."""
 
-    def __init__(self, coordinator: "Persister", topic: StateTopic) -> None:
+    def __init__(self, coordinator: Persister, topic: StateTopic) -> None:
         self._coordinator = coordinator
         self._topic = topic
 
     async def initialize_state(
-        self, request: "InitializeShareGroupStateRequest"
-    ) -> "InitializeShareGroupStateResponse":
+        self, request: InitializeShareGroupStateRequest
+    ) -> InitializeShareGroupStateResponse:
         return await self._call_with_retries(self._coordinator.initialize_state, request)
 
-    async def read_state(self, request: "ReadShareGroupStateRequest") -> "ReadShareGroupStateResponse":
+    async def read_state(self, request: ReadShareGroupStateRequest) -> ReadShareGroupStateResponse:
         return await self._call_with_retries(self._coordinator.read_state, request)
 
-    async def write_state(self, request: "WriteShareGroupStateRequest") -> "WriteShareGroupStateResponse":
+    async def write_state(self, request: WriteShareGroupStateRequest) -> WriteShareGroupStateResponse:
         return await self._call_with_retries(self._coordinator.write_state, request)
 
-    async def delete_state(self, request: "DeleteShareGroupStateRequest") -> "DeleteShareGroupStateResponse":
+    async def delete_state(self, request: DeleteShareGroupStateRequest) -> DeleteShareGroupStateResponse:
         return await self._call_with_retries(self._coordinator.delete_state, request)
 
-    async def read_summary(self, request: "ReadShareGroupStateSummaryRequest") -> "ReadShareGroupStateSummaryResponse":
+    async def read_summary(self, request: ReadShareGroupStateSummaryRequest) -> ReadShareGroupStateSummaryResponse:
         return await self._call_with_retries(self._coordinator.read_summary, request)
 
     async def _call_with_retries[Request, Response](
@@ -100,7 +100,7 @@ class StatePersister:
 # All five share state APIs have the same layout: request.topics[].partitions and response.results[].partitions.
 
 
-def _failed(response: Any) -> "set[tuple[Uuid, int]]":
+def _failed(response: Any) -> set[tuple[Uuid, int]]:
     return {
         (topic.topic_id, partition.partition)
         for topic in response.results
@@ -109,7 +109,7 @@ def _failed(response: Any) -> "set[tuple[Uuid, int]]":
     }
 
 
-def _only(request: Any, partitions: "set[tuple[Uuid, int]]") -> Any:
+def _only(request: Any, partitions: set[tuple[Uuid, int]]) -> Any:
     topics = []
     for topic in request.topics:
         entries = [partition for partition in topic.partitions if (topic.topic_id, partition.partition) in partitions]

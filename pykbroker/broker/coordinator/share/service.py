@@ -78,7 +78,7 @@ class PartitionEntry(Protocol):
 class TopicEntry[P: "PartitionEntry"](Protocol):
     """A topic and its partitions in any share state request."""
 
-    topic_id: "Uuid"
+    topic_id: Uuid
     partitions: list[P]
 
 
@@ -92,12 +92,12 @@ class ShareCoordinatorService:
 
     def __init__(
         self,
-        config: "BrokerConfig",
-        clock: "Clock",
-        writer: "PartitionWriter",
+        config: BrokerConfig,
+        clock: Clock,
+        writer: PartitionWriter,
         *,
         partitions: Callable[[], int | None],
-        image: "Callable[[], MetadataImage]",
+        image: Callable[[], MetadataImage],
     ) -> None:
         self._config = config
         self._clock = clock
@@ -117,13 +117,13 @@ class ShareCoordinatorService:
             SHARE_GROUP_STATE_TOPIC, self._new_shard, writer, clock, settings
         )
 
-    def _new_shard(self) -> "ShareCoordinatorShard":
+    def _new_shard(self) -> ShareCoordinatorShard:
         # Imported lazily, because most brokers never see a share group.
         from pykbroker.broker.coordinator.share.share_shard import ShareCoordinatorShard
 
         return ShareCoordinatorShard(self._config, self._clock, self._partition_count)
 
-    def _partition_count(self, topic_id: "Uuid") -> int | None:
+    def _partition_count(self, topic_id: Uuid) -> int | None:
         topic = self._image().topics.by_id(topic_id)
         return None if topic is None else len(topic.partitions)
 
@@ -136,7 +136,7 @@ class ShareCoordinatorService:
         self._pruned.pop(partition, None)
         self.runtime.resign(partition, leader_epoch)
 
-    def on_topics_deleted(self, topics: "Iterable[tuple[str, Uuid]]") -> "Iterable[None]":
+    def on_topics_deleted(self, topics: Iterable[tuple[str, Uuid]]) -> Iterable[None]:
         topic_ids = frozenset(topic_id for _, topic_id in topics)
         self.runtime.write_all(lambda shard: shard.delete_state_of_topics(topic_ids))
         return ()
@@ -174,8 +174,8 @@ class ShareCoordinatorService:
     # -- Persister
 
     async def initialize_state(
-        self, request: "InitializeShareGroupStateRequest"
-    ) -> "InitializeShareGroupStateResponse":
+        self, request: InitializeShareGroupStateRequest
+    ) -> InitializeShareGroupStateResponse:
         from pykbroker.protocol.messages import initialize_share_group_state as api
 
         results = await self._each(
@@ -190,10 +190,10 @@ class ShareCoordinatorService:
             results=[api.InitializeStateResult(topic_id, entries) for topic_id, entries in results]
         )
 
-    async def read_state(self, request: "ReadShareGroupStateRequest") -> "ReadShareGroupStateResponse":
+    async def read_state(self, request: ReadShareGroupStateRequest) -> ReadShareGroupStateResponse:
         from pykbroker.protocol.messages import read_share_group_state as api
 
-        def partition_result(entry: api.PartitionData, offset: "ShareGroupOffset | None") -> api.PartitionResult:
+        def partition_result(entry: api.PartitionData, offset: ShareGroupOffset | None) -> api.PartitionResult:
             if offset is None:
                 raise RuntimeError("ReadShareGroupState without state")
             batches = [api.StateBatch(first, last, state, count) for first, last, count, state in offset.batches]
@@ -216,7 +216,7 @@ class ShareCoordinatorService:
             results=[api.ReadStateResult(topic_id, entries) for topic_id, entries in results]
         )
 
-    async def write_state(self, request: "WriteShareGroupStateRequest") -> "WriteShareGroupStateResponse":
+    async def write_state(self, request: WriteShareGroupStateRequest) -> WriteShareGroupStateResponse:
         from pykbroker.protocol.messages import write_share_group_state as api
 
         results = await self._each(
@@ -231,7 +231,7 @@ class ShareCoordinatorService:
             results=[api.WriteStateResult(topic_id, entries) for topic_id, entries in results]
         )
 
-    async def delete_state(self, request: "DeleteShareGroupStateRequest") -> "DeleteShareGroupStateResponse":
+    async def delete_state(self, request: DeleteShareGroupStateRequest) -> DeleteShareGroupStateResponse:
         from pykbroker.protocol.messages import delete_share_group_state as api
 
         results = await self._each(
@@ -246,10 +246,10 @@ class ShareCoordinatorService:
             results=[api.DeleteStateResult(topic_id, entries) for topic_id, entries in results]
         )
 
-    async def read_summary(self, request: "ReadShareGroupStateSummaryRequest") -> "ReadShareGroupStateSummaryResponse":
+    async def read_summary(self, request: ReadShareGroupStateSummaryRequest) -> ReadShareGroupStateSummaryResponse:
         from pykbroker.protocol.messages import read_share_group_state_summary as api
 
-        def partition_result(entry: api.PartitionData, offset: "ShareGroupOffset | None") -> api.PartitionResult:
+        def partition_result(entry: api.PartitionData, offset: ShareGroupOffset | None) -> api.PartitionResult:
             if offset is None:
                 return api.PartitionResult(entry.partition, start_offset=-1)
             return api.PartitionResult(
@@ -279,10 +279,10 @@ class ShareCoordinatorService:
         action: str,
         group_id: str,
         topics: Sequence[TopicEntry[P]],
-        operation: "Callable[[ShareCoordinatorShard, SharePartitionKey, P], Outcome[T]]",
+        operation: Callable[[ShareCoordinatorShard, SharePartitionKey, P], Outcome[T]],
         build_result: Callable[[P, T | None], R],
         error_result: Callable[[int, int, str], R],
-    ) -> "Iterable[tuple[Uuid, list[R]]]":
+    ) -> Iterable[tuple[Uuid, list[R]]]:
         """Starts `operation` for every partition, then waits for all results.
 
         A partition that is listed twice gets the result of its last entry.
@@ -314,10 +314,10 @@ class ShareCoordinatorService:
         action: str,
         key: SharePartitionKey,
         entry: P,
-        operation: "Callable[[ShareCoordinatorShard, SharePartitionKey, P], Outcome[T]]",
+        operation: Callable[[ShareCoordinatorShard, SharePartitionKey, P], Outcome[T]],
         build_result: Callable[[P, T | None], R],
         error_result: Callable[[int, int, str], R],
-    ) -> "Callable[[], Awaitable[R]]":
+    ) -> Callable[[], Awaitable[R]]:
         error: KafkaError | None = None
         waiter: Pending[None] | None = None
         response: T | None = None

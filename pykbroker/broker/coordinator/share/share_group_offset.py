@@ -28,7 +28,7 @@ class ShareGroupOffset(NamedTuple):
     batches: Batches
 
     @classmethod
-    def from_snapshot(cls, value: "ShareSnapshotValue") -> "ShareGroupOffset":
+    def from_snapshot(cls, value: ShareSnapshotValue) -> ShareGroupOffset:
         return cls(
             value.snapshot_epoch,
             value.state_epoch,
@@ -41,7 +41,7 @@ class ShareGroupOffset(NamedTuple):
         )
 
     @classmethod
-    def from_update(cls, value: "ShareUpdateValue") -> "ShareGroupOffset":
+    def from_update(cls, value: ShareUpdateValue) -> ShareGroupOffset:
         """Builds the state from an update whose snapshot was pruned. A newer snapshot follows in the log."""
         return cls(
             value.snapshot_epoch,
@@ -54,7 +54,7 @@ class ShareGroupOffset(NamedTuple):
             from_wire(value.state_batches),
         )
 
-    def updated(self, value: "ShareUpdateValue") -> "ShareGroupOffset":
+    def updated(self, value: ShareUpdateValue) -> ShareGroupOffset:
         start = self.start_offset if value.start_offset == KEEP_START_OFFSET else value.start_offset
         keeps_leader = value.leader_epoch == NO_LEADER_EPOCH
         return self._replace(
@@ -86,7 +86,7 @@ class SharePartitionState(NamedTuple):
 
 
 def after_snapshot(
-    state: SharePartitionState | None, value: "ShareSnapshotValue", log_offset: int, updates_per_snapshot: int
+    state: SharePartitionState | None, value: ShareSnapshotValue, log_offset: int, updates_per_snapshot: int
 ) -> SharePartitionState:
     offset = ShareGroupOffset.from_snapshot(value)
     if state is None:
@@ -100,7 +100,7 @@ def after_snapshot(
     )
 
 
-def after_update(state: SharePartitionState | None, value: "ShareUpdateValue") -> SharePartitionState:
+def after_update(state: SharePartitionState | None, value: ShareUpdateValue) -> SharePartitionState:
     if state is None:
         return SharePartitionState(ShareGroupOffset.from_update(value), value.leader_epoch, updates=1)
     return state._replace(

@@ -23,7 +23,7 @@ class SharePartitionKey(NamedTuple):
         return f"{self.group_id}:{self.topic_id}:{self.partition}"
 
     @classmethod
-    def parse(cls, text: str) -> "SharePartitionKey":
+    def parse(cls, text: str) -> SharePartitionKey:
         """Parses groupId:topicId:partition. The group id may contain colons. Raises ValueError."""
         parts = text.split(":")
         while parts and not parts[-1]:  # Java's String.split drops trailing empty parts

@@ -42,7 +42,7 @@ class ShareCoordinatorShard:
 
     __slots__ = ("_clock", "_config", "_last_tombstone", "_partition_count", "table", "timeline")
 
-    def __init__(self, config: "BrokerConfig", clock: "Clock", partition_count: "Callable[[Uuid], int | None]") -> None:
+    def __init__(self, config: BrokerConfig, clock: Clock, partition_count: Callable[[Uuid], int | None]) -> None:
         self.timeline = Timeline()
         self.table: TimelineDict[SharePartitionKey, SharePartitionState] = TimelineDict(self.timeline)
         self._config = config
@@ -92,7 +92,7 @@ class ShareCoordinatorShard:
     # -- operations; all raise ShareStateRejected
 
     def initialize_state(
-        self, key: SharePartitionKey, requested: "InitializePartition"
+        self, key: SharePartitionKey, requested: InitializePartition
     ) -> Outcome[SharePartitionState]:
         """Replaces any existing state with a snapshot that has no batches."""
         _check_partition(key)
@@ -114,7 +114,7 @@ class ShareCoordinatorShard:
         )
         return Outcome(records=[share_snapshot(key, offset)])
 
-    def read_state(self, key: SharePartitionKey, requested: "ReadPartition") -> Outcome[ShareGroupOffset]:
+    def read_state(self, key: SharePartitionKey, requested: ReadPartition) -> Outcome[ShareGroupOffset]:
         """Returns the current state. Also stores a new leader epoch, which fences older leaders."""
         _check_partition(key)
         _check_not_negative("leader", requested.leader_epoch)
@@ -156,7 +156,7 @@ class ShareCoordinatorShard:
         self._check_topic(key)
         return Outcome(records=[share_tombstone(key)] if key in self.table else None)
 
-    def delete_state_of_topics(self, topic_ids: "Collection[Uuid]") -> Outcome[None]:
+    def delete_state_of_topics(self, topic_ids: Collection[Uuid]) -> Outcome[None]:
         """Deletes the state of all share partitions of deleted topics (maybeCleanupShareState)."""
         out: Outcome[None] = Outcome(records=[share_tombstone(key) for key in self.table if key.topic_id in topic_ids])
         out.atomic = False

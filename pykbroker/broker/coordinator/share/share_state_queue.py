@@ -26,7 +26,7 @@ class _Entry(NamedTuple):
     request: type[Any]
     topic: type[Any]
     group_id: str
-    topic_id: "Uuid"
+    topic_id: Uuid
     row: Any
     pending: Pending[Answer]
 
@@ -56,7 +56,7 @@ class ShareStateQueue(BrokerQueue[_Entry]):
                 seen.add(where)
         return chosen, left
 
-    def request(self, entries: list[_Entry]) -> "tuple[int, int, Message]":
+    def request(self, entries: list[_Entry]) -> tuple[int, int, Message]:
         first = entries[0]
         topics: dict[Uuid, list[Any]] = {}
         for entry in entries:

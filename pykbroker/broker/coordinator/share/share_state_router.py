@@ -48,7 +48,7 @@ class LocalCoordinator(Persister, Protocol):
 class RemoteCoordinators(Protocol):
     """Sends requests to remote share coordinators. Implemented by ShareStateQueue."""
 
-    def ask(self, broker_id: int, request: Any, topic: Any, entry: Any) -> "Pending[Answer]": ...
+    def ask(self, broker_id: int, request: Any, topic: Any, entry: Any) -> Pending[Answer]: ...
 
 
 class ShareStateRouter:
@@ -69,20 +69,20 @@ class ShareStateRouter:
         self._elsewhere = elsewhere
 
     async def initialize_state(
-        self, request: "InitializeShareGroupStateRequest"
-    ) -> "InitializeShareGroupStateResponse":
+        self, request: InitializeShareGroupStateRequest
+    ) -> InitializeShareGroupStateResponse:
         return await self._route(self._local.initialize_state, request)
 
-    async def read_state(self, request: "ReadShareGroupStateRequest") -> "ReadShareGroupStateResponse":
+    async def read_state(self, request: ReadShareGroupStateRequest) -> ReadShareGroupStateResponse:
         return await self._route(self._local.read_state, request)
 
-    async def write_state(self, request: "WriteShareGroupStateRequest") -> "WriteShareGroupStateResponse":
+    async def write_state(self, request: WriteShareGroupStateRequest) -> WriteShareGroupStateResponse:
         return await self._route(self._local.write_state, request)
 
-    async def delete_state(self, request: "DeleteShareGroupStateRequest") -> "DeleteShareGroupStateResponse":
+    async def delete_state(self, request: DeleteShareGroupStateRequest) -> DeleteShareGroupStateResponse:
         return await self._route(self._local.delete_state, request)
 
-    async def read_summary(self, request: "ReadShareGroupStateSummaryRequest") -> "ReadShareGroupStateSummaryResponse":
+    async def read_summary(self, request: ReadShareGroupStateSummaryRequest) -> ReadShareGroupStateSummaryResponse:
         return await self._route(self._local.read_summary, request)
 
     async def _route[R](self, method: Callable[[Any], Awaitable[R]], request: Any) -> R:
@@ -119,7 +119,7 @@ class ShareStateRouter:
         response.results = list(results.values())
         return cast(R, response)
 
-    async def _call_local(self, method: Method, request: Any, entries: "dict[Uuid, list[Any]]") -> Any:
+    async def _call_local(self, method: Method, request: Any, entries: dict[Uuid, list[Any]]) -> Any:
         if not entries:
             return response_class(request.API_KEY)()
         topic = type(request.topics[0])
@@ -127,7 +127,7 @@ class ShareStateRouter:
         return await method(type(request)(group_id=request.group_id, topics=topics))
 
 
-def _put(results: "dict[Uuid, Any]", kind: type[Any], topic_id: "Uuid", entry: Any) -> None:
+def _put(results: dict[Uuid, Any], kind: type[Any], topic_id: Uuid, entry: Any) -> None:
     if topic_id not in results:
         results[topic_id] = kind(topic_id=topic_id, partitions=[])
     results[topic_id].partitions.append(entry)

@@ -17,7 +17,7 @@ class MaintenanceLoop:
     """Prunes and snapshots periodically. `is_enabled` returns whether share.version enables share groups."""
 
     def __init__(
-        self, coordinator: "ShareCoordinatorService", config: "BrokerConfig", is_enabled: Callable[[], bool]
+        self, coordinator: ShareCoordinatorService, config: BrokerConfig, is_enabled: Callable[[], bool]
     ) -> None:
         self._coordinator = coordinator
         self._prune_seconds = config.share_coordinator_state_topic_prune_interval_ms / 1000

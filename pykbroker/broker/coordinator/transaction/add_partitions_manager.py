@@ -74,13 +74,13 @@ class AddPartitionsManager(BrokerQueue[_Entry]):
     def choose(self, entries: list[_Entry]) -> tuple[list[_Entry], list[_Entry]]:
         return [entry for entry in entries if not entry.pending.done], []
 
-    def request(self, entries: list[_Entry]) -> "tuple[int, int, Message]":
+    def request(self, entries: list[_Entry]) -> tuple[int, int, Message]:
         for entry in entries:
             del self._latest[entry.broker_id, entry.transactional_id]
         transactions = [_transaction(entry) for entry in entries]
         return ApiKey.ADD_PARTITIONS_TO_TXN, FIRST_BROKER_VERSION, AddPartitionsToTxnRequest(transactions=transactions)
 
-    def answer(self, entries: list[_Entry], response: "Message") -> None:
+    def answer(self, entries: list[_Entry], response: Message) -> None:
         results = cast(AddPartitionsToTxnResponse, response)
         if results.error_code:
             # The client gets INVALID_TXN_STATE instead of an authorization error that concerns only the brokers.

@@ -75,7 +75,7 @@ class _MarkerProgress:
 
 class MarkerLoop:
     def __init__(
-        self, transactions: Transactions, writer: Writer, clock: "Clock", timeout: float, delay: float = 0.0
+        self, transactions: Transactions, writer: Writer, clock: Clock, timeout: float, delay: float = 0.0
     ) -> None:
         """`timeout` is request.timeout.ms in seconds. A marker that is not committed by then is written again.
 

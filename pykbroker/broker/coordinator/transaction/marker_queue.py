@@ -56,7 +56,7 @@ class MarkerQueue(BrokerQueue[_Entry]):
             (chosen if is_first and len(chosen) < MAX_MARKERS_PER_REQUEST else left).append(entry)
         return chosen, left
 
-    def request(self, entries: list[_Entry]) -> "tuple[int, int, Message]":
+    def request(self, entries: list[_Entry]) -> tuple[int, int, Message]:
         markers: dict[Marker, dict[str, list[int]]] = {}
         for entry in entries:
             topics = markers.setdefault(entry.marker, {})
@@ -76,7 +76,7 @@ class MarkerQueue(BrokerQueue[_Entry]):
         ]
         return ApiKey.WRITE_TXN_MARKERS, 1, WriteTxnMarkersRequest(markers=items)
 
-    def answer(self, entries: list[_Entry], response: "Message") -> None:
+    def answer(self, entries: list[_Entry], response: Message) -> None:
         codes = {
             (result.producer_id, topic.name, partition.partition_index): partition.error_code
             for result in cast(WriteTxnMarkersResponse, response).markers

@@ -30,7 +30,7 @@ class TransactionRecovery:
     """Create it before the coordinator's shards load. The coordinator changes no transaction until it has finished."""
 
     def __init__(
-        self, broker: "Services", transactions: "TransactionCoordinatorService", groups: "GroupCoordinatorService"
+        self, broker: Services, transactions: TransactionCoordinatorService, groups: GroupCoordinatorService
     ) -> None:
         self._broker = broker
         self._transactions = transactions
@@ -118,5 +118,5 @@ class TransactionRecovery:
                 LOG.warning(text, name, raised.epoch)
 
 
-def _store(metadata: TransactionMetadata, shard: "TransactionShard") -> "Outcome[None]":
+def _store(metadata: TransactionMetadata, shard: TransactionShard) -> Outcome[None]:
     return shard.store(metadata)

@@ -58,7 +58,7 @@ class ClusterAccess(NamedTuple):
 
     node_id: int
     leader_of: Callable[[TopicPartition], int | None]
-    others: "Callable[[], OtherBrokers]"
+    others: Callable[[], OtherBrokers]
     is_replicated: Callable[[TopicPartition], bool]
 
 
@@ -73,10 +73,10 @@ class TransactionCoordinatorService:
 
     def __init__(
         self,
-        config: "BrokerConfig",
-        clock: "Clock",
-        writer: "PartitionWriter",
-        marker_writer: "MarkerWriter",
+        config: BrokerConfig,
+        clock: Clock,
+        writer: PartitionWriter,
+        marker_writer: MarkerWriter,
         *,
         producer_ids: Callable[[], ProducerIds],
         partitions: Callable[[], int | None],
@@ -106,7 +106,7 @@ class TransactionCoordinatorService:
             TRANSACTION_STATE_TOPIC, self._new_shard, writer, clock, settings
         )
 
-    def _new_shard(self) -> "TransactionShard":
+    def _new_shard(self) -> TransactionShard:
         # Imported lazily, because most brokers never see a transaction.
         from pykbroker.broker.coordinator.transaction.transaction_shard import TransactionShard
 
@@ -129,7 +129,7 @@ class TransactionCoordinatorService:
     def on_resigned(self, partition: int, leader_epoch: int | None) -> None:
         self.runtime.resign(partition, leader_epoch)
 
-    def on_topics_deleted(self, topics: Iterable[tuple[str, "Uuid"]]) -> Iterable[None]:
+    def on_topics_deleted(self, topics: Iterable[tuple[str, Uuid]]) -> Iterable[None]:
         """Does nothing, because the MarkerLoop skips deleted partitions by itself."""
         return ()
 
@@ -289,7 +289,7 @@ class TransactionCoordinatorService:
         """Returns the metadata of every transactional id that this broker coordinates."""
         return [metadata for shard in self.runtime.shards() for metadata in shard.committed()]
 
-    async def _write[T](self, transactional_id: str, operation: "Callable[[TransactionShard], Outcome[T]]") -> T | None:
+    async def _write[T](self, transactional_id: str, operation: Callable[[TransactionShard], Outcome[T]]) -> T | None:
         self._check_recovered()
         while True:
             try:
@@ -333,7 +333,7 @@ class TransactionCoordinatorService:
         self.runtime.begin(self.partition_for(metadata.transactional_id), lambda shard: shard.complete(metadata))
 
 
-def _router(local: "MarkerWriter", elsewhere: ClusterAccess) -> MarkerRouter:
+def _router(local: MarkerWriter, elsewhere: ClusterAccess) -> MarkerRouter:
     return MarkerRouter(elsewhere.node_id, elsewhere.leader_of, local, lambda: elsewhere.others().markers)
 
 

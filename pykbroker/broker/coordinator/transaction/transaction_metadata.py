@@ -109,19 +109,19 @@ class TransactionMetadata(NamedTuple):
 
     # -- transitions
 
-    def with_epoch(self, epoch: int, last_epoch: int, timeout_ms: int, now_ms: int) -> "TransactionMetadata":
+    def with_epoch(self, epoch: int, last_epoch: int, timeout_ms: int, now_ms: int) -> TransactionMetadata:
         """Returns the state after InitProducerId has assigned `epoch`."""
         return self._initialized(self.producer_id, epoch, last_epoch, timeout_ms, now_ms)
 
     def with_producer_id(
         self, producer_id: int, last_epoch: int, timeout_ms: int, now_ms: int
-    ) -> "TransactionMetadata":
+    ) -> TransactionMetadata:
         """Returns the state with a new producer id, used when the old id's epochs are exhausted."""
         return self._initialized(producer_id, 0, last_epoch, timeout_ms, now_ms)
 
     def _initialized(
         self, producer_id: int, epoch: int, last_epoch: int, timeout_ms: int, now_ms: int
-    ) -> "TransactionMetadata":
+    ) -> TransactionMetadata:
         return self._to(
             EMPTY,
             producer_id=producer_id,
@@ -135,7 +135,7 @@ class TransactionMetadata(NamedTuple):
 
     def with_partitions(
         self, partitions: Iterable[TopicPartition], client_version: int, now_ms: int
-    ) -> "TransactionMetadata":
+    ) -> TransactionMetadata:
         """Returns the state with `partitions` added. Begins a transaction if none is open."""
         return self._to(
             ONGOING,
@@ -147,7 +147,7 @@ class TransactionMetadata(NamedTuple):
 
     def ending(
         self, *, commit: bool, epoch: int, last_epoch: int, next_producer_id: int, client_version: int, now_ms: int
-    ) -> "TransactionMetadata":
+    ) -> TransactionMetadata:
         """Returns the PREPARE_COMMIT or PREPARE_ABORT state, in which the markers are written."""
         return self._to(
             PREPARE_COMMIT if commit else PREPARE_ABORT,
@@ -159,7 +159,7 @@ class TransactionMetadata(NamedTuple):
             client_version=client_version,
         )
 
-    def completed(self, now_ms: int) -> "TransactionMetadata":
+    def completed(self, now_ms: int) -> TransactionMetadata:
         """Returns the COMPLETE_COMMIT or COMPLETE_ABORT state, once all markers are written."""
         state = COMPLETE_COMMIT if self.state == PREPARE_COMMIT else COMPLETE_ABORT
         producer_id, epoch = self.next_identity
@@ -172,7 +172,7 @@ class TransactionMetadata(NamedTuple):
             last_update_timestamp=now_ms,
         )
 
-    def _to(self, state: int, **changes: object) -> "TransactionMetadata":
+    def _to(self, state: int, **changes: object) -> TransactionMetadata:
         if state not in TRANSITIONS[self.state]:
             way = f"from {STATE_NAMES[self.state]} to {STATE_NAMES[state]}"
             raise RuntimeError(f"transactional id {self.transactional_id}: invalid state transition {way}")

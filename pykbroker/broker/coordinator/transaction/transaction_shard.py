@@ -81,8 +81,8 @@ class TransactionShard:
 
     def __init__(
         self,
-        config: "BrokerConfig",
-        clock: "Clock",
+        config: BrokerConfig,
+        clock: Clock,
         callbacks: ShardCallbacks,
         on_loaded_record: Callable[[TransactionMetadata], None] | None = None,
         restored_ms: Callable[[], int | None] = lambda: None,
@@ -243,7 +243,7 @@ class TransactionShard:
         self,
         transactional_id: str,
         producer: ProducerIdentity,
-        partitions: Iterable["TopicPartition"],
+        partitions: Iterable[TopicPartition],
         client_version: int,
     ) -> Outcome[None]:
         """Adds partitions to the producer's transaction. Raises KafkaError."""
@@ -258,8 +258,8 @@ class TransactionShard:
         return self._write(updated, None)
 
     def missing_partitions(
-        self, transactional_id: str, producer: ProducerIdentity, partitions: Iterable["TopicPartition"]
-    ) -> set["TopicPartition"]:
+        self, transactional_id: str, producer: ProducerIdentity, partitions: Iterable[TopicPartition]
+    ) -> set[TopicPartition]:
         """Returns those `partitions` that are not in the producer's transaction. Raises KafkaError."""
         current = self._require(transactional_id, producer)
         if current.state in ENDING:

@@ -11,5 +11,5 @@ if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
 
 
-async def handle(broker: Services, ctx: RequestContext, request: CreateDelegationTokenRequest) -> "Message":
+async def handle(broker: Services, ctx: RequestContext, request: CreateDelegationTokenRequest) -> Message:
     return why_not_created(broker, ctx, request) or await broker.controller.forward(ctx, request)

@@ -135,7 +135,7 @@ class Change:
 
     __slots__ = ("_is_empty_consumer", "_pending", "delayed")
 
-    def __init__(self, fetch: "Fetch", result: FetchResult) -> None:
+    def __init__(self, fetch: Fetch, result: FetchResult) -> None:
         pending: Pending[None] = Pending()
         self._pending = pending
         # A follower's empty fetch is never late, because its next fetch keeps it in the ISR.
@@ -145,7 +145,7 @@ class Change:
     def add_listener(self, listener: Callable[[], None]) -> None:
         self._pending.add_callback(lambda _: listener())
 
-    def __enter__(self) -> "Change":
+    def __enter__(self) -> Change:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -165,7 +165,7 @@ class EarlyFetch:
 
     __slots__ = ("_fetch", "has_responded", "on_wake")
 
-    def __init__(self, fetch: "Fetch", change: Change) -> None:
+    def __init__(self, fetch: Fetch, change: Change) -> None:
         self._fetch = fetch
         self.on_wake = change.add_listener
         self.has_responded = False
@@ -446,7 +446,7 @@ class Fetch:
         return self.responder.respond(result)
 
 
-def _bounded_by_quota(ctx: RequestContext, usage: "Usage", query: FetchQuery, max_bytes: int) -> int:
+def _bounded_by_quota(ctx: RequestContext, usage: Usage, query: FetchQuery, max_bytes: int) -> int:
     """Caps `max_bytes` at the most that the client's quota can allow. A larger fetch would always be throttled."""
     if query.replica_id >= 0:
         usage.exempt()

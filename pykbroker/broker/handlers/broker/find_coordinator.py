@@ -150,7 +150,7 @@ def _authorization_error(broker: Services, ctx: RequestContext, key_type: int, k
     return CoordinatorLookup(error=error.code, message=error.message if ctx.api_version < MANY_KEYS_FROM else "")
 
 
-def share_partition(ctx: RequestContext, key: str) -> "SharePartitionKey":
+def share_partition(ctx: RequestContext, key: str) -> SharePartitionKey:
     """Parses the key of a share partition. Raises ValueError if it is malformed or the request is too old."""
     from pykbroker.broker.coordinator.share.share_partition_key import SharePartitionKey
 

@@ -39,7 +39,7 @@ async def handle(broker: Services, ctx: RequestContext, request: InitProducerIdR
 
 
 def _check(
-    broker: Services, authorizer: "StandardAuthorizer", ctx: RequestContext, request: InitProducerIdRequest
+    broker: Services, authorizer: StandardAuthorizer, ctx: RequestContext, request: InitProducerIdRequest
 ) -> None:
     """Raises KafkaError unless the client is authorized to get a producer id."""
     if request.transactional_id is not None:

@@ -245,7 +245,7 @@ def _release_in_steps(*many: list[tuple[TopicKey, list[Any]]]) -> None:
             empty(topics.pop()[1])
 
 
-async def _produce_transactional(produce: "Produce", topics: Topics) -> bytearray | None:
+async def _produce_transactional(produce: Produce, topics: Topics) -> bytearray | None:
     """Verifies the partitions with the transaction coordinator, then appends. Raises KafkaError, MalformedFrame."""
     if produce.ctx.history is not None:
         produce.ctx.history.on_transaction(produce.request.transactional_id or "")
@@ -254,7 +254,7 @@ async def _produce_transactional(produce: "Produce", topics: Topics) -> bytearra
     return await _produce_in_turns(produce, topics)
 
 
-async def _produce_in_turns(produce: "Produce", topics: Topics) -> bytearray | None:
+async def _produce_in_turns(produce: Produce, topics: Topics) -> bytearray | None:
     """Appends to many partitions, periodically yielding to other tasks. Raises MalformedFrame."""
     # Yield after a time slice rather than after a number of partitions, because the cost per partition varies widely.
     turn = Turn(produce.broker.clock.monotonic, TURN_SECONDS)

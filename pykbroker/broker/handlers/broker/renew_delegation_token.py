@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from pykbroker.protocol.message import Message
 
 
-async def handle(broker: Services, ctx: RequestContext, request: RenewDelegationTokenRequest) -> "Message":
+async def handle(broker: Services, ctx: RequestContext, request: RenewDelegationTokenRequest) -> Message:
     require_token_requests_allowed(ctx)
     return await broker.controller.forward(ctx, request)
 

@@ -75,7 +75,7 @@ def next_state(broker: BrokerRegistration, heartbeat: _Heartbeat) -> str:
 
 def _records(
     controller: Controller, image: MetadataImage, broker: BrokerRegistration, heartbeat: _Heartbeat, state: str
-) -> "list[Message]":
+) -> list[Message]:
     cluster = controller.cluster
     records: list[Message] = []
     if state in (FENCED, SHUTDOWN_NOW) and not broker.fenced:

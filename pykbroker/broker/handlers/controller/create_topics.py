@@ -152,7 +152,7 @@ def defaults(controller: Controller, image: MetadataImage, client_id: str = "") 
     )
 
 
-def _config_entry(entry: "ConfigEntry") -> CreatableTopicConfigs:
+def _config_entry(entry: ConfigEntry) -> CreatableTopicConfigs:
     return CreatableTopicConfigs(
         name=entry.name,
         value=None if entry.is_sensitive else entry.value,

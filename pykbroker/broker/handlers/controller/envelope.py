@@ -75,7 +75,7 @@ def _check_forwardable(controller: Controller, frame: memoryview) -> None:
         raise KafkaError(ErrorCode.INVALID_REQUEST, f"API {info.name} is not enabled or is not eligible for forwarding")
 
 
-def _principal(data: "bytes | memoryview | None") -> str:
+def _principal(data: bytes | memoryview | None) -> str:
     """Decodes DefaultKafkaPrincipalBuilder data to Type:name. Raises KafkaError(PRINCIPAL_DESERIALIZATION_FAILURE)."""
     try:
         raw = bytes(data or b"")
@@ -90,7 +90,7 @@ def _principal(data: "bytes | memoryview | None") -> str:
     return TokenPrincipal(principal) if decoded.token_authenticated else principal
 
 
-def _host(address: "bytes | memoryview") -> str:
+def _host(address: bytes | memoryview) -> str:
     try:
         return str(ipaddress.ip_address(bytes(address)))
     except ValueError:

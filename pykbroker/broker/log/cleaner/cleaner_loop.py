@@ -36,7 +36,7 @@ MAX_PAUSE_SECONDS = 0.5
 class CleanerLoop:
     """Runs up to log.cleaner.threads cleanings concurrently."""
 
-    def __init__(self, logs: LogManager, config: "Callable[[], CleanerConfig]") -> None:
+    def __init__(self, logs: LogManager, config: Callable[[], CleanerConfig]) -> None:
         self.logs = logs
         self._config = config
         self._running = 0
@@ -159,7 +159,7 @@ class CleanerLoop:
         return pace
 
 
-async def _run(steps: "Steps") -> None:
+async def _run(steps: Steps) -> None:
     job = next(steps, None)
     while job is not None:
         result = await trio.to_thread.run_sync(job)

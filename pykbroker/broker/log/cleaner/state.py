@@ -26,7 +26,7 @@ class CleaningState:
         if self.first_dirty_offset is not None:
             self.first_dirty_offset = min(self.first_dirty_offset, active_base_offset)
 
-    def moved_from(self, other: "CleaningState") -> None:
+    def moved_from(self, other: CleaningState) -> None:
         """Takes over the state of the log that this log was copied from (alterCheckpointDir)."""
         self.first_dirty_offset = other.first_dirty_offset
         self.is_uncleanable = other.is_uncleanable

@@ -32,7 +32,7 @@ class CheckpointWrite:
     Call the object in a thread, then call `written` on the event loop.
     """
 
-    def __init__(self, owner: "OffsetCheckpoints", name: str, logs: Iterable[UnifiedLog]) -> None:
+    def __init__(self, owner: OffsetCheckpoints, name: str, logs: Iterable[UnifiedLog]) -> None:
         present = list(logs)
         self._owner = owner
         self._files = {name: _offsets(name, present)}

@@ -21,7 +21,7 @@ class Growth:
         self._directory = directory
         self._sizes: deque[tuple[float, int]] = deque()
 
-    def check(self, now: float, total: int, free: int, logs: Iterable["UnifiedLog"]) -> None:
+    def check(self, now: float, total: int, free: int, logs: Iterable[UnifiedLog]) -> None:
         if free >= total * _SCARCE:
             return
         size, largest = _measure(logs)
@@ -32,11 +32,11 @@ class Growth:
             note(DiskFilling(self._directory, free, grown, largest))
 
 
-def disk_full(directory: str, logs: Iterable["UnifiedLog"], *, is_injected: bool) -> DiskFull:
+def disk_full(directory: str, logs: Iterable[UnifiedLog], *, is_injected: bool) -> DiskFull:
     return DiskFull(directory, _measure(logs)[1], is_injected)
 
 
-def _measure(logs: Iterable["UnifiedLog"]) -> tuple[int, StoredTopic | None]:
+def _measure(logs: Iterable[UnifiedLog]) -> tuple[int, StoredTopic | None]:
     """Returns the total size of the logs, and the largest topic."""
     sizes: dict[str, int] = {}
     max_size, largest = 0, None

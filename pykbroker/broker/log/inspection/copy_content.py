@@ -26,7 +26,7 @@ class Place(NamedTuple):
     offset: int
     epoch: int | None  # None if the batch cannot be read
 
-    def is_in(self, log: "UnifiedLog") -> bool:
+    def is_in(self, log: UnifiedLog) -> bool:
         """Returns whether the log has this record, or any record at this offset if the epoch is unknown."""
         return self.offset < log.log_end_offset and self.epoch in (
             None,

@@ -49,7 +49,7 @@ def remember_batches(producers: ProducerStateManager, segments: Sequence[LogSegm
         prepend(wanted[producer_id], batches)
 
 
-def tail(segments: Sequence[LogSegment]) -> "Iterator[BatchAt | FoundBatch]":
+def tail(segments: Sequence[LogSegment]) -> Iterator[BatchAt | FoundBatch]:
     """Yields the batches in at least the last TAIL_BYTES of the log, in order."""
     places: list[tuple[LogSegment, int]] = []
     left = TAIL_BYTES
@@ -63,7 +63,7 @@ def tail(segments: Sequence[LogSegment]) -> "Iterator[BatchAt | FoundBatch]":
         yield from _readable_batches(segment, position)
 
 
-def _readable_batches(segment: LogSegment, start: int) -> "Iterator[BatchAt | FoundBatch]":
+def _readable_batches(segment: LogSegment, start: int) -> Iterator[BatchAt | FoundBatch]:
     """Yields the batches from byte `start`, and skips damaged ones. Recovery leaves those in flushed data."""
     last, end = -1, start
     with suppress(KafkaError):  # the search below continues after the damage

@@ -59,7 +59,7 @@ def offset_after(data: Buffer) -> int:
     return offsets[1] + 1
 
 
-def check_at(log: "UnifiedLog", offset: int) -> None:
+def check_at(log: UnifiedLog, offset: int) -> None:
     """Raises CorruptBatch, and informs `why`, if a read from `offset` would return or skip a damaged batch first.
 
     Raises OSError.
@@ -71,7 +71,7 @@ def check_at(log: "UnifiedLog", offset: int) -> None:
             return
 
 
-def check_range(log: "UnifiedLog", first: int, last: int) -> None:
+def check_range(log: UnifiedLog, first: int, last: int) -> None:
     """Like check_at(), for every batch from the offset `first` to `last`, as far as they are in one segment."""
     check_at(log, first)
     _walk(log, log.segments[log.segment_for(first)], first, last)
@@ -87,7 +87,7 @@ def _holds(segment: LogSegment, offset: int) -> bool:
     return offsets is not None and offsets[0] is not None and offsets[0] <= offset
 
 
-def _walk(log: "UnifiedLog", segment: LogSegment, first: int, last: int) -> bool:
+def _walk(log: UnifiedLog, segment: LogSegment, first: int, last: int) -> bool:
     """Verifies the batches from the index entry before `first`. Returns whether one of them reaches `last`."""
     position, expected, limit = 0, segment.base_offset, log.last_offset_of(segment)
     after_gap: tuple[int, int] | None = None  # the place of the previous batch, if offsets are missing before it
@@ -117,7 +117,7 @@ def _is_sound(segment: LogSegment, batch: BatchAt) -> bool:
     return offsets_of(segment.read(batch.position, batch.size), 0, batch.size) is not None
 
 
-def _damaged(log: "UnifiedLog", segment: LogSegment, position: int, offset: int) -> CorruptBatch:
+def _damaged(log: UnifiedLog, segment: LogSegment, position: int, offset: int) -> CorruptBatch:
     note(BatchDamaged(log.topic_partition, segment.path(".log"), position, offset))
     return CorruptBatch(
         f"The batch at offset {offset} of {log.topic_partition} is damaged: {segment.path('.log')}, byte {position}. "
@@ -125,7 +125,7 @@ def _damaged(log: "UnifiedLog", segment: LogSegment, position: int, offset: int)
     )
 
 
-def read_sound(log: "UnifiedLog", offset: int, max_bytes: int) -> bytes:
+def read_sound(log: UnifiedLog, offset: int, max_bytes: int) -> bytes:
     """Returns sound batches from `offset` on, at least one, or b"" at the log end. Raises KafkaError."""
     try:
         check_at(log, offset)
@@ -136,7 +136,7 @@ def read_sound(log: "UnifiedLog", offset: int, max_bytes: int) -> bytes:
     return data[: sound_prefix(data)]
 
 
-def report(log: "UnifiedLog", offset: int, last: int | None = None) -> None:
+def report(log: UnifiedLog, offset: int, last: int | None = None) -> None:
     """Informs `why` of the first damaged batch from `offset` to `last`, for a reader that has failed there."""
     try:
         check_range(log, offset, offset if last is None else last)

@@ -31,13 +31,13 @@ class RestoredGroups:
     `is_pending` means that the marker file exists. Set it to false when that is removed.
     """
 
-    def __init__(self, broker: "Services", restore: Restore, *, is_pending: bool) -> None:
+    def __init__(self, broker: Services, restore: Restore, *, is_pending: bool) -> None:
         self._broker, self._restore, self.is_pending = broker, restore, is_pending
         self._led: set[int] = set()
         self._unprepared: set[int] = set()  # those of them that may have members of the snapshot
         self._has_work, self._round_ended = trio.Event(), trio.Event()
 
-    def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> None:
+    def on_metadata_update(self, delta: MetadataDelta, image: MetadataImage) -> None:
         topic = image.topics.get(GROUP_METADATA_TOPIC)
         if topic is None or topic.id not in delta.changed_topics:
             return

@@ -51,7 +51,7 @@ class RestoredCleaner(CleanerLoop):
     Their batches have the time at which they may go, and in an old snapshot that time has passed.
     """
 
-    def __init__(self, logs: LogManager, config: "Callable[[], CleanerConfig]", clock: RestoredClock) -> None:
+    def __init__(self, logs: LogManager, config: Callable[[], CleanerConfig], clock: RestoredClock) -> None:
         super().__init__(logs, config)
         self._clock = clock
 

@@ -39,7 +39,7 @@ def load(directories: Sequence[str]) -> Restore | None:
     return None
 
 
-def begin(directories: Sequence[str], logs: "LogManager", now_ms: int) -> Restore:
+def begin(directories: Sequence[str], logs: LogManager, now_ms: int) -> Restore:
     """Stores the restore of the loaded logs. Call it before retention begins. Raises LogDirError."""
     topics = [log for log in logs.all() if not is_internal(log.topic_partition.topic)]
     log_ends = {(str(log.topic_id), log.topic_partition.partition): log.log_end_offset for log in topics}
@@ -53,7 +53,7 @@ def begin(directories: Sequence[str], logs: "LogManager", now_ms: int) -> Restor
     return Restore(now_ms, log_ends, protected, ends)
 
 
-def _has_expired(log: "UnifiedLog", now_ms: int) -> bool:
+def _has_expired(log: UnifiedLog, now_ms: int) -> bool:
     """Returns whether retention would delete more now than at the beginning of time."""
     start, end = log.log_start_offset, log.log_end_offset
     return len(deletable_segments(log, start, end, now_ms)) > len(deletable_segments(log, start, end, 0))

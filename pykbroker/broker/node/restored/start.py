@@ -31,10 +31,10 @@ class RestoredStart:
         self._groups: RestoredGroups
         self._gate: ClientGate | None = None
 
-    def cleaner(self, broker: "Services") -> RestoredCleaner:
+    def cleaner(self, broker: Services) -> RestoredCleaner:
         return RestoredCleaner(broker.logs, lambda: broker.config, self.clock)
 
-    def on_logs_loaded(self, broker: "Services", dispatcher: "Dispatcher") -> None:
+    def on_logs_loaded(self, broker: Services, dispatcher: Dispatcher) -> None:
         """Raises LogDirError."""
         if not self._is_pending:
             return
@@ -45,7 +45,7 @@ class RestoredStart:
             self._gate = ClientGate(dispatcher)
             dispatcher.set_gate(self._gate)
 
-    def follow(self, broker: "Services", publisher: "MetadataPublisher", nursery: trio.Nursery) -> None:
+    def follow(self, broker: Services, publisher: MetadataPublisher, nursery: trio.Nursery) -> None:
         from pykbroker.broker.node.restored.groups_loop import RestoredGroups
 
         assert self.clock.restore is not None

@@ -66,7 +66,7 @@ def _java_address(host: str) -> str:
     return ":".join(f"{group:x}" for group in groups)
 
 
-def voters_record(voters: Iterable[DynamicVoter], listener: str) -> "VotersRecord":
+def voters_record(voters: Iterable[DynamicVoter], listener: str) -> VotersRecord:
     """Builds the VotersRecord. `listener` is the controller listener name, used for every voter's endpoint."""
     versions = supported_features(unstable=False)[KRAFT_VERSION]
     return to_record(

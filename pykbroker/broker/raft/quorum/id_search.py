@@ -37,7 +37,7 @@ class IdSearch:
     def __init__(self, own_snapshot: str) -> None:
         self.missing = set(_ids(snapshot.read(own_snapshot).values))
 
-    def scan(self, batches: "Buffer") -> int:
+    def scan(self, batches: Buffer) -> int:
         """Searches the whole batches of a log or a snapshot, and returns the offset after the last one."""
         end = 0
         for header, at in iterate_batches(batches):
@@ -61,7 +61,7 @@ class SnapshotScan:
     def position(self) -> int:
         return len(self._data)
 
-    def add(self, data: "Buffer") -> None:
+    def add(self, data: Buffer) -> None:
         self._data += data
 
     def finish(self) -> None:

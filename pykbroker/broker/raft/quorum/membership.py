@@ -33,7 +33,7 @@ class Membership:
     """Decides which voter change a follower requests from the leader."""
 
     def __init__(
-        self, local: VoterNode, messages: "QuorumMessages", log: "MetadataLog", config: "BrokerConfig", *, joins: bool
+        self, local: VoterNode, messages: QuorumMessages, log: MetadataLog, config: BrokerConfig, *, joins: bool
     ) -> None:
         self._local = local
         self._messages = messages
@@ -44,14 +44,14 @@ class Membership:
         self._reported_in_epoch = -1
         self._logged_error = 0
 
-    def next_request(self, voters: VoterSet, epoch: int, now: float) -> "Message | None":
+    def next_request(self, voters: VoterSet, epoch: int, now: float) -> Message | None:
         """Returns the request to send to the leader, if any. Call it only when the log has caught up."""
         if now < self._not_before or (request := self._request(voters, epoch)) is None:
             return None
         self._not_before = now + PAUSE
         return request
 
-    def _request(self, voters: VoterSet, epoch: int) -> "Message | None":
+    def _request(self, voters: VoterSet, epoch: int) -> Message | None:
         local = self._local
         if not self._log.quorum.kraft_version:
             # The leader of a static quorum needs each voter's directory id before it can raise kraft.version.

@@ -58,7 +58,7 @@ class RaftRequest(NamedTuple):
 
     where: Address
     api_key: int
-    message: "Message"
+    message: Message
     timeout: float
     node_id: int = -1
     probe: Probe | None = None
@@ -101,7 +101,7 @@ class Observer:
         voters: Mapping[int, Address],
         bootstrap: Sequence[Address],
         log: ReplicatedLog,
-        config: "BrokerConfig",
+        config: BrokerConfig,
         rng: random.Random | None = None,
         checks_origin: bool = False,
         elections: Elections | None = None,
@@ -196,7 +196,7 @@ class Observer:
         self.unreachable[request.where] = reason
         self._failed(reason, now)
 
-    def on_response(self, request: RaftRequest, response: "Message", now: float) -> None:
+    def on_response(self, request: RaftRequest, response: Message, now: float) -> None:
         """Handles a response.
 
         Corrupt data is fetched again. Raises WrongCluster, MetadataLost, KafkaError (KAFKA_STORAGE_ERROR) or OSError,
@@ -270,10 +270,10 @@ class Observer:
         partition.last_fetched_epoch = self.epoch if probe.last_fetched_epoch is None else probe.last_fetched_epoch
         return request
 
-    def _due_download(self) -> "SnapshotDownload | SnapshotScan | None":
+    def _due_download(self) -> SnapshotDownload | SnapshotScan | None:
         return (self._origin.scan if self._origin is not None else None) or self._download
 
-    def _fetch_snapshot(self, download: "SnapshotDownload | SnapshotScan") -> "FetchSnapshotRequest":
+    def _fetch_snapshot(self, download: SnapshotDownload | SnapshotScan) -> FetchSnapshotRequest:
         from pykbroker.protocol.messages import fetch_snapshot as messages
 
         snapshot_id = messages.SnapshotId(download.snapshot_id.end_offset, download.snapshot_id.epoch)
@@ -342,7 +342,7 @@ class Observer:
                 self.on_saved(entry.high_watermark)
         self._on_fetched(now)
 
-    def _on_snapshot(self, response: "FetchSnapshotResponse", where: Address, now: float) -> None:
+    def _on_snapshot(self, response: FetchSnapshotResponse, where: Address, now: float) -> None:
         download = self._due_download()
         entries = [entry for topic in response.topics for entry in topic.partitions]
         if response.error_code or not entries or download is None:

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 FATAL = (WrongCluster, MetadataLost, ReplayError, MalformedFrame, KafkaError, OSError)
 
 
-async def send(channel: "NodeChannel", request: RaftRequest, versions: Mapping[int, tuple[int, int]]) -> "Message":
+async def send(channel: NodeChannel, request: RaftRequest, versions: Mapping[int, tuple[int, int]]) -> Message:
     """Sends the request in the highest version that both nodes support. Raises NodeUnreachable, MalformedFrame."""
     low, high = versions.get(request.api_key, (0, -1))
     own = API_TABLE[request.api_key]
@@ -46,8 +46,8 @@ class ObserverLoop:
         observer: Observer,
         loader: MetadataLoader,
         snapshots: SnapshotGenerator,
-        connect: "Connect",
-        clock: "Clock",
+        connect: Connect,
+        clock: Clock,
         client_id: NodeClientId,
     ) -> None:
         self.versions: Mapping[int, tuple[int, int]] | None = None
@@ -110,12 +110,12 @@ class ObserverLoop:
         else:
             self._observer.on_response(request, response, self._clock.monotonic())
 
-    async def _send(self, request: RaftRequest) -> "Message":
+    async def _send(self, request: RaftRequest) -> Message:
         channel = self._channel_to(request.where)
         self.versions = await channel.api_versions(timeout=request.timeout)
         return await send(channel, request, self.versions)
 
-    def _channel_to(self, where: Address) -> "NodeChannel":
+    def _channel_to(self, where: Address) -> NodeChannel:
         if self._channel is None or where != self._where:
             if self._channel is not None:
                 self._channel.close()

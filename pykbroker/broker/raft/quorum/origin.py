@@ -185,7 +185,7 @@ class OriginCheck:
     def _committed_offset(self) -> int:
         return max(self._log.known_commit()[0] - 1, 0)
 
-    def on_probe(self, entry: "PartitionData") -> SnapshotId | None:
+    def on_probe(self, entry: PartitionData) -> SnapshotId | None:
         """Returns the leader's snapshot if it must replace this node's log. Raises SplitCluster, OSError."""
         if self._search is not None:
             return self._continue_search(self._search, entry)
@@ -205,7 +205,7 @@ class OriginCheck:
     def on_snapshot_installed(self) -> None:
         self._saved_end = 0
 
-    def _compare_committed_batch(self, theirs: BatchHeader | None, entry: "PartitionData") -> None:
+    def _compare_committed_batch(self, theirs: BatchHeader | None, entry: PartitionData) -> None:
         self._leader_snapshot = None
         if theirs is None:
             raise self._error(entry)
@@ -219,7 +219,7 @@ class OriginCheck:
             self._log.truncate(0, 0)
             LOG.info("Emptied the metadata log, which has nothing committed and begins unlike the leader's")
 
-    def _compare_own_snapshot(self, theirs: BatchHeader, entry: "PartitionData") -> None:
+    def _compare_own_snapshot(self, theirs: BatchHeader, entry: PartitionData) -> None:
         """Compares the time of the snapshot's last batch. Releases up to 0.8.1 could store that of a later batch."""
         end, epoch = self._log.known_commit()
         timestamp = snapshot.read_timestamp(self._log.snapshot_path(self._log.snapshots()[-1]))
@@ -230,7 +230,7 @@ class OriginCheck:
             if not self._is_due:
                 self._start_search(entry)
 
-    def _compare_later_batch(self, theirs: BatchHeader | None, entry: "PartitionData") -> SnapshotId | None:
+    def _compare_later_batch(self, theirs: BatchHeader | None, entry: PartitionData) -> SnapshotId | None:
         if (own := self._log.header_at(self._probe().offset)) == theirs:
             return None
         if own and theirs and own.partition_leader_epoch == theirs.partition_leader_epoch:
@@ -240,14 +240,14 @@ class OriginCheck:
             return None
         return self._replace_by(self._leader_snapshot)  # a batch that the leader lacks is not committed
 
-    def _start_search(self, entry: "PartitionData") -> None:
+    def _start_search(self, entry: PartitionData) -> None:
         from pykbroker.broker.raft.quorum.id_search import IdSearch
 
         self._search = IdSearch(self._log.snapshot_path(self._log.snapshots()[-1]))
         # A leader responds to offset 0 with its newest snapshot. The record at that offset has no id.
         self._is_due, self._later_probe = True, Probe(0 if entry.log_start_offset > 0 else 1)
 
-    def _continue_search(self, search: "IdSearch", entry: "PartitionData") -> SnapshotId | None:
+    def _continue_search(self, search: IdSearch, entry: PartitionData) -> SnapshotId | None:
         from pykbroker.broker.raft.quorum.id_search import SnapshotScan
 
         theirs, end = SnapshotId(entry.snapshot_id.end_offset, entry.snapshot_id.epoch), self._log.known_commit()[0]
@@ -280,7 +280,7 @@ class OriginCheck:
             self.repeat()
             raise _other_origin(leader_id, "topics, ACLs or registrations that are in this node's snapshot")
 
-    def _on_snapshot(self, entry: "PartitionData") -> SnapshotId | None:
+    def _on_snapshot(self, entry: PartitionData) -> SnapshotId | None:
         """Looks for a batch that both logs have, because nothing in a snapshot proves that it continues this log."""
         theirs = self._leader_snapshot = SnapshotId(entry.snapshot_id.end_offset, entry.snapshot_id.epoch)
         end, epoch = self._log.known_commit()
@@ -310,7 +310,7 @@ class OriginCheck:
         self.has_new_copy = True
         LOG.info("%s, so this node keeps its own metadata in %s until it has the leader's", cause, path)
 
-    def admits(self, entry: "PartitionData", *, is_broker: bool) -> bool:
+    def admits(self, entry: PartitionData, *, is_broker: bool) -> bool:
         """Returns whether the response to an ordinary fetch may be applied. Raises MetadataLost, OSError."""
         if 0 <= entry.diverging_epoch.end_offset < self._log.known_commit()[0]:
             raise self._error(entry)
@@ -333,7 +333,7 @@ class OriginCheck:
                     "which has records"
                 )
 
-    def _error(self, entry: "PartitionData") -> SplitCluster:
+    def _error(self, entry: PartitionData) -> SplitCluster:
         return _other_origin(entry.current_leader.leader_id, f"this node's record at offset {self._probe().offset}")
 
 

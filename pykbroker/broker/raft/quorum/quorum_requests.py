@@ -34,7 +34,7 @@ class QuorumRequests:
     """
 
     def __init__(
-        self, state: LeaderState, voter: "Voter | None", leader: Callable[[], Leader], version: int, now: float
+        self, state: LeaderState, voter: Voter | None, leader: Callable[[], Leader], version: int, now: float
     ) -> None:
         self._state = state
         self._voter = voter
@@ -86,7 +86,7 @@ class QuorumRequests:
         elif self._voter is None:
             _warn_once(f"Another node takes node {node_id} for one of several voters, but it runs as the only one")
 
-    def _notify(self, entry: begin.PartitionData | end.PartitionData, notify: "Callable[[Voter], None]") -> int:
+    def _notify(self, entry: begin.PartitionData | end.PartitionData, notify: Callable[[Voter], None]) -> int:
         """Passes a leader's announcement to the voter, and returns the error code."""
         if error := self._error_of_sender(entry.leader_id, entry.leader_epoch):
             return error

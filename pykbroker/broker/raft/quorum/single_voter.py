@@ -44,7 +44,7 @@ def become_leader(
 
 def _new_voters(
     log: MetadataLog, node_id: int, directory_id: Uuid, endpoints: Sequence[Endpoint]
-) -> "VotersRecord | None":
+) -> VotersRecord | None:
     """Returns the VotersRecord to append, or None if the log needs none (appendStartOfEpochControlRecords)."""
     # If the node was formatted to join a dynamic quorum, it starts its own quorum as the only voter instead.
     if not log.quorum.voter_set:
@@ -61,7 +61,7 @@ def local_voter(node_id: int, directory_id: Uuid, endpoints: Sequence[Endpoint])
     return VoterNode(node_id, directory_id, listeners, supported_features(unstable=False)[KRAFT_VERSION])
 
 
-def first_voters(node_id: int, directory_id: Uuid, endpoints: Sequence[Endpoint]) -> "VotersRecord":
+def first_voters(node_id: int, directory_id: Uuid, endpoints: Sequence[Endpoint]) -> VotersRecord:
     """Returns the initial VotersRecord, with this node alone, for a quorum that becomes dynamic."""
     return to_record([local_voter(node_id, directory_id, endpoints)])
 

@@ -75,9 +75,9 @@ class Voter:
         local: VoterNode,
         voters: Mapping[int, Address],
         bootstrap: Sequence[Address],
-        log: "ReplicatedLog",
+        log: ReplicatedLog,
         state: LeaderState,
-        config: "BrokerConfig",
+        config: BrokerConfig,
         now: float,
         joins: bool = False,
         rng: random.Random | None = None,
@@ -240,7 +240,7 @@ class Voter:
         elif request.api_key == ApiKey.VOTE:
             self._count_votes(now)
 
-    def on_response(self, request: RaftRequest, response: "Message", now: float) -> None:
+    def on_response(self, request: RaftRequest, response: Message, now: float) -> None:
         """Handles a response. Raises the fatal errors of Observer.on_response()."""
         if not self.expects(request):
             return
@@ -295,7 +295,7 @@ class Voter:
             return voter.id in self._must_hear_resignation
         return self.role is not Role.UNATTACHED and not self.ballot.has_voted(voter.id)
 
-    def _request(self, where: Address, node_id: int, message: "Message") -> RaftRequest:
+    def _request(self, where: Address, node_id: int, message: Message) -> RaftRequest:
         timeout = self._config.controller_quorum_request_timeout_ms / 1000
         return RaftRequest(where, message.API_KEY, message, timeout, node_id)
 
@@ -565,7 +565,7 @@ class Voter:
 
     # Requests of other voters. The caller has checked the cluster id, and that the epoch is not stale.
 
-    def on_vote(self, voter_id: int, request: "vote.PartitionData", now: float) -> bool:
+    def on_vote(self, voter_id: int, request: vote.PartitionData, now: float) -> bool:
         """Returns whether the vote is granted. Raises KafkaError(INVALID_VOTER_KEY), OSError."""
         self.learn(NO_LEADER, request.replica_epoch, {}, now)
         self._check_key(VoterNode(voter_id, request.voter_directory_id))
@@ -584,13 +584,13 @@ class Voter:
         self._enter(Role.UNATTACHED, self._election_deadline(now))
         return True
 
-    def on_begin_epoch(self, request: "begin_quorum_epoch.BeginQuorumEpochRequest", now: float) -> None:
+    def on_begin_epoch(self, request: begin_quorum_epoch.BeginQuorumEpochRequest, now: float) -> None:
         """Follows the new leader. Raises KafkaError(INVALID_VOTER_KEY), OSError."""
         entry = request.topics[0].partitions[0]
         self.learn(entry.leader_id, entry.leader_epoch, self._leader_address(entry.leader_id, request), now)
         self._check_key(VoterNode(request.voter_id, entry.voter_directory_id))
 
-    def on_end_epoch(self, request: "end_quorum_epoch.EndQuorumEpochRequest", now: float) -> None:
+    def on_end_epoch(self, request: end_quorum_epoch.EndQuorumEpochRequest, now: float) -> None:
         """Stands for election after a pause that grows with this node's place among the successors. Raises OSError."""
         entry = request.topics[0].partitions[0]
         self.learn(entry.leader_id, entry.leader_epoch, self._leader_address(entry.leader_id, request), now)

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 class VoterLoop:
     """Drives a Voter, and calls `on_polled` after each poll. `versions` are those of the controller contacted last."""
 
-    def __init__(self, voter: Voter, connect: "Connect", clock: "Clock", on_polled: Callable[[], None]) -> None:
+    def __init__(self, voter: Voter, connect: Connect, clock: Clock, on_polled: Callable[[], None]) -> None:
         self.versions: Mapping[int, tuple[int, int]] | None = None
         self._voter = voter
         self._connect = connect

@@ -68,7 +68,7 @@ def static_voters(addresses: Mapping[int, Address], listener: str) -> VoterSet:
     return {number: VoterNode(number, listeners=(Listener(listener, *where),)) for number, where in addresses.items()}
 
 
-def from_record(record: "VotersRecord") -> VoterSet:
+def from_record(record: VotersRecord) -> VoterSet:
     return {
         voter.voter_id: VoterNode(
             voter.voter_id,
@@ -80,7 +80,7 @@ def from_record(record: "VotersRecord") -> VoterSet:
     }
 
 
-def to_record(voters: Iterable[VoterNode]) -> "VotersRecord":
+def to_record(voters: Iterable[VoterNode]) -> VotersRecord:
     from pykbroker.protocol.embedded.voters import Endpoint, KRaftVersionFeature, Voter, VotersRecord
 
     return VotersRecord(

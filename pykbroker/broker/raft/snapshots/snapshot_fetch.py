@@ -50,7 +50,7 @@ def fetch_snapshot(
     return response
 
 
-def _read(state: LeaderState, requested: "PartitionSnapshot", max_bytes: int) -> FetchSnapshotResponsePartitionSnapshot:
+def _read(state: LeaderState, requested: PartitionSnapshot, max_bytes: int) -> FetchSnapshotResponsePartitionSnapshot:
     if error := state.error_of_epoch(requested.current_leader_epoch):
         return FetchSnapshotResponsePartitionSnapshot(error_code=error)
     wanted = SnapshotName(requested.snapshot_id.end_offset, requested.snapshot_id.epoch)

@@ -43,7 +43,7 @@ class SnapshotGenerator:
     """
 
     def __init__(
-        self, log: ReplicatedLog, image: Callable[[], MetadataImage], config: "BrokerConfig", clock: "Clock"
+        self, log: ReplicatedLog, image: Callable[[], MetadataImage], config: BrokerConfig, clock: Clock
     ) -> None:
         self._log = log
         self._image = image

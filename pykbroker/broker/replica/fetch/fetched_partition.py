@@ -71,7 +71,7 @@ class FetchEntry:
     def position(self) -> tuple[TopicKey, int, int]:
         return self.topic, self.partition, self.fetch_offset
 
-    def become_idle(self, partition: Partition, release: "Callable[[FetchEntry], None]") -> None:
+    def become_idle(self, partition: Partition, release: Callable[[FetchEntry], None]) -> None:
         """The partition's log calls `release` before its next change. That function must call end_idle()."""
         self.idle_at = partition
         partition.log.idle_readers[self] = release
@@ -82,7 +82,7 @@ class FetchEntry:
         del partition.log.idle_readers[self]
         return partition
 
-    def update_request(self, requested: "FetchEntry") -> None:
+    def update_request(self, requested: FetchEntry) -> None:
         self.fetch_offset = requested.fetch_offset
         self.max_bytes = requested.max_bytes
         self.current_leader_epoch = requested.current_leader_epoch

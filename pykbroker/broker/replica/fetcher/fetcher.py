@@ -69,7 +69,7 @@ class FetcherSettings(NamedTuple):
 class Throttle(Protocol):
     """Limits the rate at which followers fetch (ReplicaQuota)."""
 
-    def is_throttled(self, partition: "Partition") -> bool:
+    def is_throttled(self, partition: Partition) -> bool:
         """Returns whether the limit applies to this partition."""
 
     def is_exceeded(self) -> bool: ...
@@ -101,7 +101,7 @@ class LeaderRequest(NamedTuple):
 
     api_key: int
     version: int
-    request: "Message"
+    request: Message
     timeout: float
 
 
@@ -141,7 +141,7 @@ class Fetcher:
 
     # Partitions
 
-    def add(self, partition: "Partition") -> None:
+    def add(self, partition: Partition) -> None:
         """Starts fetching a partition, or restarts in a new leader epoch. Raises KafkaError if truncation fails."""
         key = key_of(partition)
         self.remove([key])
@@ -149,7 +149,7 @@ class Fetcher:
         self._changed.add(key)
         self.on_work()
 
-    def _start_copy(self, copy: "TailCopy") -> bool:
+    def _start_copy(self, copy: TailCopy) -> bool:
         if self.on_copy is not None:
             self.on_copy(copy)
         return self.on_copy is not None
@@ -290,7 +290,7 @@ class Fetcher:
         for key in self.followers:
             self._delay(key, now)
 
-    def on_response(self, response: "Message", now: float) -> None:
+    def on_response(self, response: Message, now: float) -> None:
         self._is_busy = self._is_cut_off = False
         if isinstance(response, FetchResponse):
             self._on_fetched(response, now)
@@ -383,7 +383,7 @@ class Fetcher:
         self._changed.add(key)
 
 
-def key_of(partition: "Partition") -> Key:
+def key_of(partition: Partition) -> Key:
     return partition.topic_id, partition.topic_partition.partition
 
 

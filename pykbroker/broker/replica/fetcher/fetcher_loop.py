@@ -33,8 +33,8 @@ class FetcherLoop:
     def __init__(
         self,
         fetcher: Fetcher,
-        where: "Callable[[int], Endpoint | None]",
-        connect: "Callable[[Endpoint, NodeClientId], Channel]",
+        where: Callable[[int], Endpoint | None],
+        connect: Callable[[Endpoint, NodeClientId], Channel],
         node_id: int,
     ) -> None:
         self._fetcher = fetcher
@@ -77,7 +77,7 @@ class FetcherLoop:
             fetcher.on_response(response, trio.current_time())
         await trio.lowlevel.checkpoint()  # Yield, so that a busy fetcher does not starve other tasks.
 
-    async def _send_request(self, leader_request: LeaderRequest) -> "Message":
+    async def _send_request(self, leader_request: LeaderRequest) -> Message:
         """Sends a request to the leader and returns its response. Raises NodeUnreachable, MalformedFrame."""
         body = bytes(leader_request.request.encode(leader_request.version))
         response = await self._leader_channel().send_frame(

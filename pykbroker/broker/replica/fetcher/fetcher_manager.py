@@ -34,7 +34,7 @@ class ReplicaFetcherManager:
         self._paused: Counter[Key] = Counter()
         self._before_append: BeforeAppend | None = None
 
-    def add(self, partition: "Partition") -> None:
+    def add(self, partition: Partition) -> None:
         """Starts fetching the partition from its log end offset, unless it has no leader or is paused."""
         self.remove([partition])
         key, leader_id = key_of(partition), partition.image.leader
@@ -49,7 +49,7 @@ class ReplicaFetcherManager:
             return
         self._fetcher_of[key] = fetcher
 
-    def remove(self, partitions: "Iterable[Partition]") -> None:
+    def remove(self, partitions: Iterable[Partition]) -> None:
         for partition in partitions:
             key = key_of(partition)
             self.failed.pop(key, None)
@@ -57,12 +57,12 @@ class ReplicaFetcherManager:
             if fetcher is not None:
                 fetcher.remove([key])
 
-    def pause(self, partition: "Partition") -> None:
+    def pause(self, partition: Partition) -> None:
         """Stops fetching the partition until a matching resume(). The test kit uses this to make a replica lag."""
         self._paused[key_of(partition)] += 1
         self.remove([partition])
 
-    def resume(self, partition: "Partition") -> None:
+    def resume(self, partition: Partition) -> None:
         """Undoes one call of `pause`. If the partition is still a follower, the caller must then call `add`."""
         self._paused -= Counter([key_of(partition)])
 
@@ -92,7 +92,7 @@ class ReplicaFetcherManager:
             self.add(partition)
         self.close_idle()
 
-    def fetcher_of(self, partition: "Partition") -> Fetcher | None:
+    def fetcher_of(self, partition: Partition) -> Fetcher | None:
         return self._fetcher_of.get(key_of(partition))
 
     def shut_down(self) -> None:
@@ -102,7 +102,7 @@ class ReplicaFetcherManager:
         self.fetchers.clear()
         self._fetcher_of.clear()
 
-    def _fetcher_for(self, leader_id: int, tp: "TopicPartition") -> Fetcher:
+    def _fetcher_for(self, leader_id: int, tp: TopicPartition) -> Fetcher:
         fetcher_id = fetcher_id_of(tp, self._num_fetchers)
         fetcher = self.fetchers.get((leader_id, fetcher_id))
         if fetcher is None:
@@ -112,13 +112,13 @@ class ReplicaFetcherManager:
             self.on_fetcher(fetcher)
         return fetcher
 
-    def _on_failed(self, partition: "Partition") -> None:
+    def _on_failed(self, partition: Partition) -> None:
         key = key_of(partition)
         self._fetcher_of.pop(key, None)
         self.failed[key] = partition
 
 
-def fetcher_id_of(tp: "TopicPartition", num_fetchers: int) -> int:
+def fetcher_id_of(tp: TopicPartition, num_fetchers: int) -> int:
     """Returns the id of the partition's fetcher, by hash (getFetcherId)."""
     return ((31 * java_string_hash(tp.topic) + tp.partition) & _POSITIVE) % num_fetchers
 

@@ -57,17 +57,17 @@ class Truncation(Protocol):
     def truncations(self) -> AbstractContextManager[None]:
         """Groups truncate_to() calls on many logs. A truncated log must not be appended to inside the block."""
 
-    def truncate_to(self, log: "UnifiedLog", offset: int) -> bool:
+    def truncate_to(self, log: UnifiedLog, offset: int) -> bool:
         """Truncates the log to `offset`. Raises OSError."""
 
-    def truncate_fully_and_start_at(self, log: "UnifiedLog", offset: int) -> None:
+    def truncate_fully_and_start_at(self, log: UnifiedLog, offset: int) -> None:
         """Deletes all records of the log and restarts it at `offset`. Raises OSError."""
 
-    def save_start_offset(self, log: "UnifiedLog") -> None:
+    def save_start_offset(self, log: UnifiedLog) -> None:
         """Stores the log's start offset, at the latest when the block of truncations() ends."""
 
 
-def is_lost(partition: "Partition", offset: int) -> bool:
+def is_lost(partition: Partition, offset: int) -> bool:
     """Returns whether a truncation to `offset` removes committed records, or follows an unclean election."""
     log = partition.log
     # The high watermark of a follower is late, so it does not reveal every loss.
@@ -75,7 +75,7 @@ def is_lost(partition: "Partition", offset: int) -> bool:
     return offset < log.high_watermark or (offset < log.log_end_offset and is_unclean)
 
 
-def needs_copy(partition: "Partition", offset: int) -> bool:
+def needs_copy(partition: Partition, offset: int) -> bool:
     """Returns whether a truncation to `offset` removes records that may be committed, or that ELR has given up."""
     log = partition.log
     offset = max(offset, log.log_start_offset)
@@ -113,7 +113,7 @@ class Follower:
     )
 
     def __init__(
-        self, partition: "Partition", truncation: Truncation, start_copy: Callable[[TailCopy], bool] = lambda _: False
+        self, partition: Partition, truncation: Truncation, start_copy: Callable[[TailCopy], bool] = lambda _: False
     ) -> None:
         """Starts at the log end. `start_copy` runs a copy in the background, or returns False to have it run inline.
 
@@ -164,7 +164,7 @@ class Follower:
 
     # Fetch responses
 
-    def take(self, entry: "PartitionData", now_ms: int) -> Outcome:
+    def take(self, entry: PartitionData, now_ms: int) -> Outcome:
         """Applies this partition's entry of a Fetch response."""
         if entry.error_code:
             return self._on_fetch_error(entry.error_code)
@@ -214,7 +214,7 @@ class Follower:
         logger.log(level, "The leader of %s returned error code %d, retrying", self.name, code)
         return Outcome.RETRIED
 
-    def _store(self, entry: "PartitionData", now_ms: int) -> None:
+    def _store(self, entry: PartitionData, now_ms: int) -> None:
         """Applies the fetched records and the leader's offsets to the local log. Raises KafkaError."""
         log = self.partition.log
         if self.fetch_offset != log.log_end_offset:

@@ -18,7 +18,7 @@ RETRY_PAUSE = 30.0  # seconds. A large copy that fails again and again would kee
 class TailCopy:
     """The copy of a log from one offset to its end. Only run() may be called in a thread."""
 
-    def __init__(self, log: "UnifiedLog", offset: int, leader: int) -> None:
+    def __init__(self, log: UnifiedLog, offset: int, leader: int) -> None:
         """Opens the segments, so that retention and compaction cannot change what is copied. Raises OSError."""
         self._log = log
         self._state = log.truncations, log.log_end_offset
@@ -40,7 +40,7 @@ class TailCopy:
         self.path: str | None = None  # set when the copy is durable
         self.busy_until = float("inf")  # no other copy of the partition begins before this monotonic time
 
-    def covers(self, log: "UnifiedLog", offset: int) -> bool:
+    def covers(self, log: UnifiedLog, offset: int) -> bool:
         """Returns whether the copy has all records that a truncation to `offset` would remove now."""
         is_unchanged = log is self._log and (log.truncations, log.log_end_offset) == self._state
         return self.path is not None and is_unchanged and max(offset, log.log_start_offset) >= self._start

@@ -74,10 +74,10 @@ class Admissions:
 
     def __init__(
         self,
-        replicas: "ReplicaManager",
+        replicas: ReplicaManager,
         coordinator: Coordinator,
-        config: "BrokerConfig",
-        clock: "Clock",
+        config: BrokerConfig,
+        clock: Clock,
         transactional_id: str,
         producer: ProducerIdentity,
         support: Support,

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 STRICT_FROM: Final = 2
 
 
-def append_marker(partition: Partition, marker: "Marker", now_ms: int) -> int:
+def append_marker(partition: Partition, marker: Marker, now_ms: int) -> int:
     """Appends the marker and returns the offset after it. Raises KafkaError."""
     partition.check_leader()
     entry = partition.log.producer_state.producers.get(marker.producer_id)

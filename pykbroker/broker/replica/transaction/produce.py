@@ -41,8 +41,8 @@ class TransactionalProduce:
 
     @classmethod
     async def admitted(
-        cls, broker: "Services", ctx: "RequestContext", request: "ProduceQuery", topics: "Topics"
-    ) -> "TransactionalProduce":
+        cls, broker: Services, ctx: RequestContext, request: ProduceQuery, topics: Topics
+    ) -> TransactionalProduce:
         """Verifies the request's transactional batches.
 
         Raises KafkaError INVALID_PRODUCER_ID_MAPPING if they come from more than one producer.
@@ -72,7 +72,7 @@ class TransactionalProduce:
             await admissions.of({tp: header.base_sequence for tp, header in headers.items()}), support.adds_partitions
         )
 
-    def check(self, name: str, index: int, records: "Records", partition: "Partition | None") -> None:
+    def check(self, name: str, index: int, records: Records, partition: Partition | None) -> None:
         """Raises KafkaError if the partition's batch failed the verification or must not be appended."""
         admission = self._admissions.get(TopicPartition(name, index))
         if admission is None:
@@ -94,7 +94,7 @@ class TransactionalProduce:
             )
         return NotAdmitted(code)
 
-    def on_append(self, partition: "Partition", records: "Records") -> None:
+    def on_append(self, partition: Partition, records: Records) -> None:
         """Removes the producer's verification guard, because its transaction is now open in this partition."""
         header = transactional_header(records)
         if header is not None:
@@ -102,8 +102,8 @@ class TransactionalProduce:
 
 
 def _transactional_headers(
-    broker: "Services", ctx: "RequestContext", topics: "Topics"
-) -> "dict[TopicPartition, BatchHeader]":
+    broker: Services, ctx: RequestContext, topics: Topics
+) -> dict[TopicPartition, BatchHeader]:
     """Returns the headers of the valid transactional batches for existing partitions."""
     headers = {}
     for topic, entries in topics:
@@ -117,7 +117,7 @@ def _transactional_headers(
     return headers
 
 
-def _is_valid(records: "Records", version: int) -> bool:
+def _is_valid(records: Records, version: int) -> bool:
     try:
         check_one_batch(records, version)
     except KafkaError:

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 def start_verification(
-    partition: "Partition", producer_id: int, epoch: int, sequence: int, *, bumps_epochs: bool, now_ms: int
+    partition: Partition, producer_id: int, epoch: int, sequence: int, *, bumps_epochs: bool, now_ms: int
 ) -> Verification | None:
     """Starts a verification, and returns the guard that the append must present afterwards.
 
@@ -44,7 +44,7 @@ def start_verification(
     return verification
 
 
-def check_verified(partition: "Partition", header: BatchHeader, guard: object | None) -> None:
+def check_verified(partition: Partition, header: BatchHeader, guard: object | None) -> None:
     """Checks that the batch's transaction is open or `guard` is still valid.
 
     Raises KafkaError INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE, NOT_LEADER_OR_FOLLOWER.
@@ -60,7 +60,7 @@ def check_verified(partition: "Partition", header: BatchHeader, guard: object | 
         raise KafkaError(ErrorCode.INVALID_TXN_STATE, "Record was not part of an ongoing transaction")
 
 
-def check_first_sequence(partition: "Partition", header: BatchHeader) -> None:
+def check_first_sequence(partition: Partition, header: BatchHeader) -> None:
     """Raises OUT_OF_ORDER_SEQUENCE_NUMBER if the batch overtakes one that is being verified, or if a producer's first
     batch under transactions v2 does not start at sequence 0.
     """
@@ -86,13 +86,13 @@ def _follows_last_batch(entry: ProducerEntry | None, header: BatchHeader) -> boo
     return header.base_sequence == entry.batches[-1].last_sequence + 1
 
 
-def forget_verification(partition: "Partition", producer_id: int) -> None:
+def forget_verification(partition: Partition, producer_id: int) -> None:
     """Removes the producer's guard after its batch was appended."""
     if partition.verifications:
         partition.verifications.pop(producer_id, None)
 
 
-def end_verification(partition: "Partition", producer_id: int, marker_epoch: int) -> None:
+def end_verification(partition: Partition, producer_id: int, marker_epoch: int) -> None:
     """Removes the producer's guard after a marker, unless the guard belongs to the next transaction.
 
     With transactions v2, a marker has the next transaction's epoch, and may arrive after that one's first batch.

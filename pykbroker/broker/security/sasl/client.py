@@ -20,7 +20,7 @@ Steps: TypeAlias = "Generator[bytes, bytes]"
 _MAX_ITERATIONS: Final = 1_000_000  # limits the CPU time that a server's SCRAM iteration count can cost
 
 
-def log_in(mechanism: str, module: "LoginModule") -> Steps:
+def log_in(mechanism: str, module: LoginModule) -> Steps:
     """Returns the client's SASL exchange, with the credentials in the JAAS `module`. Raises AuthenticationFailed."""
     if mechanism == "OAUTHBEARER":
         return _oauthbearer(module)
@@ -36,7 +36,7 @@ def _plain(user: str, password: str) -> Steps:
     yield f"\0{user}\0{password}".encode()
 
 
-def _oauthbearer(module: "LoginModule") -> Steps:
+def _oauthbearer(module: LoginModule) -> Steps:
     from pykbroker.broker.security.sasl.oauthbearer import unsecured_token
 
     try:

@@ -248,7 +248,7 @@ class _SameSchemeRedirects(HTTPRedirectHandler):
         return super().redirect_request(req, fp, code, msg, headers, newurl)
 
 
-def _keep_fresh(key_set: "weakref.ref[HttpKeySet]", wake: threading.Event, last_seen: threading.Event) -> None:
+def _keep_fresh(key_set: weakref.ref[HttpKeySet], wake: threading.Event, last_seen: threading.Event) -> None:
     """Refreshes the keys until the key set is garbage collected. Sets `last_seen` after each attempt."""
     pause = 0.0
     while True:

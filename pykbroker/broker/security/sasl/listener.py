@@ -56,7 +56,7 @@ class SaslSettings:
     """Implements login.SaslListener. `image` returns the latest metadata image, which has the SCRAM credentials."""
 
     def __init__(
-        self, config: "ListenerConfig", image: "Callable[[], MetadataImage]", clock: Clock | None = None
+        self, config: ListenerConfig, image: Callable[[], MetadataImage], clock: Clock | None = None
     ) -> None:
         """Reads the settings. May block briefly to fetch the JWKS for signed tokens. Raises ConfigError."""
         self.name = config.listener
@@ -69,7 +69,7 @@ class SaslSettings:
         self._signed_tokens = self._take_keys(config)
         self._take(config)
 
-    def _take_keys(self, config: "ListenerConfig") -> "SignedTokens | None":
+    def _take_keys(self, config: ListenerConfig) -> SignedTokens | None:
         if OAUTHBEARER not in config.get("sasl.enabled.mechanisms") or _handler(config) != _SIGNED:
             return None
         from pykbroker.broker.security.sasl.signed_tokens import SignedTokens
@@ -77,14 +77,14 @@ class SaslSettings:
         module = login_module(config, OAUTHBEARER)
         return SignedTokens(config, {} if module is None else module.options, self._clock.wall_ms)
 
-    def reconfigure(self, config: "ListenerConfig") -> None:
+    def reconfigure(self, config: ListenerConfig) -> None:
         """Applies `config` to future authentications.
 
         Raises ConfigError, and keeps the old settings, if it is invalid.
         """
         self._take(config)
 
-    def _take(self, config: "ListenerConfig") -> None:
+    def _take(self, config: ListenerConfig) -> None:
         mechanisms = {name: login_module(config, name) for name in config.get("sasl.enabled.mechanisms")}
         for name in mechanisms:
             _warn_of_placeholders(config, name)
@@ -98,7 +98,7 @@ class SaslSettings:
         self.max_receive_size = int(config.get("sasl.server.max.receive.size"))
         self._token_secret_key: str | None = config.get("delegation.token.secret.key")
 
-    def _token_check(self, config: "ListenerConfig", module: LoginModule | None) -> "Callable[[str], Identity]":
+    def _token_check(self, config: ListenerConfig, module: LoginModule | None) -> Callable[[str], Identity]:
         handler = _handler(config)
         if handler == _SIGNED:
             if self._signed_tokens is None:
@@ -130,7 +130,7 @@ class SaslSettings:
         options = {} if module is None or mechanism == OAUTHBEARER else module.options
         return [name.removeprefix(_USER) for name in options if name.startswith(_USER)]
 
-    def password_checks(self, name: str, password: str) -> "list[Callable[[], bool]]":
+    def password_checks(self, name: str, password: str) -> list[Callable[[], bool]]:
         """Returns functions that check the user's `password`, one for PLAIN and one for each SCRAM mechanism.
 
         Call them in a thread, because a SCRAM check is slow.
@@ -146,7 +146,7 @@ class SaslSettings:
     def max_session_ms(self, mechanism: str) -> int:
         return self._max_session_ms[mechanism]
 
-    def start_conversation(self, mechanism: str) -> "Conversation":
+    def start_conversation(self, mechanism: str) -> Conversation:
         if mechanism == PLAIN:
             module = self.mechanisms[PLAIN]
             options = {} if module is None else module.options
@@ -179,7 +179,7 @@ class SaslSettings:
         )
 
 
-def _handler(config: "ListenerConfig") -> str:
+def _handler(config: ListenerConfig) -> str:
     """Returns the simple class name of the callback handler, because its package differs between Kafka versions."""
     return (config.text(_HANDLER) or "").strip().rpartition(".")[2]
 
@@ -205,7 +205,7 @@ def _jaas_scram_users(
     return result
 
 
-def login_module(config: "ListenerConfig", mechanism: str) -> LoginModule | None:
+def login_module(config: ListenerConfig, mechanism: str) -> LoginModule | None:
     """Returns the listener's JAAS login module for `mechanism`, or None if it has none. Raises ConfigError."""
     if mechanism == "GSSAPI":
         raise ConfigError(
@@ -235,7 +235,7 @@ def login_module(config: "ListenerConfig", mechanism: str) -> LoginModule | None
     return own[0]._replace(options={key: value for module in reversed(own) for key, value in module.options.items()})
 
 
-def _warn_of_placeholders(config: "ListenerConfig", mechanism: str) -> None:
+def _warn_of_placeholders(config: ListenerConfig, mechanism: str) -> None:
     """Warns if a JAAS setting contains ${property}. It is not expanded there, so that text becomes the password."""
     name = f"{mechanism.lower()}.sasl.jaas.config"
     placeholders = re.findall(r"\$\{([^${}]+)\}", config.text(name) or "")

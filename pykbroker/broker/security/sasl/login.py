@@ -50,7 +50,7 @@ class SaslListener(Protocol):
 
     @property
     def max_receive_size(self) -> int: ...
-    def start_conversation(self, mechanism: str) -> "Conversation": ...
+    def start_conversation(self, mechanism: str) -> Conversation: ...
     def max_session_ms(self, mechanism: str) -> int:
         """Returns connections.max.reauth.ms for the mechanism. 0 means that sessions do not expire."""
 
@@ -68,7 +68,7 @@ class AuthenticationRejected(AuthenticationFailed):
     If the mechanism has rejected the client, `__cause__` is its Refused.
     """
 
-    def __init__(self, reason: str, response: "Message | None" = None) -> None:
+    def __init__(self, reason: str, response: Message | None = None) -> None:
         super().__init__(reason)
         self.response = response
 
@@ -76,7 +76,7 @@ class AuthenticationRejected(AuthenticationFailed):
 class Login:
     """The SASL state of one connection. `ends` is when its session expires, in clock.monotonic() time."""
 
-    def __init__(self, listener: SaslListener, clock: "Clock") -> None:
+    def __init__(self, listener: SaslListener, clock: Clock) -> None:
         self._listener = listener
         self._clock = clock
         self._conversation: Conversation | None = None

@@ -47,7 +47,7 @@ def is_password(mechanism: Mechanism, account: Account | None, user: str, passwo
     return hmac.compare_digest(mechanism.stored_key(salted), credential.stored_key) and account is not None
 
 
-def accepts_prefixed_nonce(release: "Release | None") -> bool:
+def accepts_prefixed_nonce(release: Release | None) -> bool:
     """Returns whether librdkafka before 2.6.1 can use SCRAM with `release`, which is None for the default."""
     return release is not None and "prefixed_scram_nonce" in release.behaviours
 
@@ -56,7 +56,7 @@ class ScramServer:
     """The server side of SCRAM. `find(name, is_token)` returns the account, or None if it does not exist."""
 
     def __init__(
-        self, mechanism: Mechanism, find: Callable[[str, bool], Account | None], release: "Release | None" = None
+        self, mechanism: Mechanism, find: Callable[[str, bool], Account | None], release: Release | None = None
     ) -> None:
         self._mechanism = mechanism
         self._find = find

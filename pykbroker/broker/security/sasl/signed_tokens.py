@@ -30,7 +30,7 @@ _CHECKS: Final[Any] = {
 class SignedTokens:
     """Validates signed tokens according to a listener's sasl.oauthbearer.* settings."""
 
-    def __init__(self, config: "ListenerConfig", jaas_options: Mapping[str, str], wall_ms: Callable[[], int]) -> None:
+    def __init__(self, config: ListenerConfig, jaas_options: Mapping[str, str], wall_ms: Callable[[], int]) -> None:
         """Loads the keys. Raises ConfigError."""
 
         def get(name: str) -> Any:
@@ -58,7 +58,7 @@ class SignedTokens:
                 )
         self._keys = self._key_set(config, jaas_options, get)
 
-    def _key_set(self, config: "ListenerConfig", jaas_options: Mapping[str, str], get: Callable[[str], Any]) -> KeySet:
+    def _key_set(self, config: ListenerConfig, jaas_options: Mapping[str, str], get: Callable[[str], Any]) -> KeySet:
         url = get(URL)
         if not url:
             raise ConfigError(

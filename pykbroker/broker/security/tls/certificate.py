@@ -89,7 +89,7 @@ class Certificate:
     def is_valid_at(self, now: datetime.datetime) -> bool:
         return self.not_before <= now <= self.not_after
 
-    def names_as_issuer(self, other: "Certificate") -> bool:
+    def names_as_issuer(self, other: Certificate) -> bool:
         """Returns whether this certificate names `other` as its issuer, by name and key id. Ignores the signature."""
         if self.issuer.lower() != other.subject.lower():
             return False

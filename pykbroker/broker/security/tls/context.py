@@ -39,7 +39,7 @@ _CLIENT_AUTH: Final = {
 
 
 def server_context(
-    config: "ListenerConfig", *, asks_for_certificates: bool = True, own: Sequence[KeyStore] = ()
+    config: ListenerConfig, *, asks_for_certificates: bool = True, own: Sequence[KeyStore] = ()
 ) -> ssl.SSLContext:
     """Returns the context of a listener. Raises ConfigError, which names the setting.
 
@@ -63,7 +63,7 @@ def server_context(
     return context
 
 
-def client_context(config: "ListenerConfig", *, is_node: bool = False) -> ssl.SSLContext:
+def client_context(config: ListenerConfig, *, is_node: bool = False) -> ssl.SSLContext:
     """Returns the context with which a node or a command connects to a listener. Raises ConfigError.
 
     A node without a trust store uses -Djavax.net.ssl.trustStore, if that is set.
@@ -77,7 +77,7 @@ def client_context(config: "ListenerConfig", *, is_node: bool = False) -> ssl.SS
     return context
 
 
-def _set_versions(context: ssl.SSLContext, config: "ListenerConfig") -> None:
+def _set_versions(context: ssl.SSLContext, config: ListenerConfig) -> None:
     names = config.get("ssl.enabled.protocols")
     known = sorted(_VERSIONS[name] for name in names if name in _VERSIONS)
     if not known:
@@ -165,7 +165,7 @@ def _client_key(own: Sequence[KeyStore], trusted: list[Certificate]) -> list[Key
 
 
 def _load_keys(
-    context: ssl.SSLContext, own: Sequence[KeyStore], trusted: list[Certificate], config: "ListenerConfig"
+    context: ssl.SSLContext, own: Sequence[KeyStore], trusted: list[Certificate], config: ListenerConfig
 ) -> None:
     """Loads the first key of each type, such as RSA or EC. The handshake chooses among them, as in Java."""
     loaded = set()
@@ -181,7 +181,7 @@ def _load_keys(
         _load_key(context, store.key, chain, config)
 
 
-def _check_strength(context: ssl.SSLContext, chain: list[Certificate], config: "ListenerConfig") -> None:
+def _check_strength(context: ssl.SSLContext, chain: list[Certificate], config: ListenerConfig) -> None:
     """Raises ConfigError if Java peers would reject this node's certificate, and logs a warning if it is only weak."""
     if fault := disabled_algorithm(chain[0], is_anchor=chain[0].is_self_issued):
         raise ConfigError(f"listener {config.listener}: its certificate cannot be used: {fault}")
@@ -198,7 +198,7 @@ def _check_strength(context: ssl.SSLContext, chain: list[Certificate], config: "
         )
 
 
-def _load_key(context: ssl.SSLContext, key: bytes, chain: list[Certificate], config: "ListenerConfig") -> None:
+def _load_key(context: ssl.SSLContext, key: bytes, chain: list[Certificate], config: ListenerConfig) -> None:
     """Loads a PEM key through an encrypted temporary file, because the ssl module reads keys only from files."""
     # stores.py has validated the key.
     loaded = load_pem_private_key(key, None, unsafe_skip_rsa_key_validation=True)

@@ -20,11 +20,11 @@ class Element(NamedTuple):
     content: bytes
     encoded: bytes
 
-    def children(self) -> "list[Element]":
+    def children(self) -> list[Element]:
         """Returns the elements in the content. Raises ValueError."""
         return list(elements(self.content))
 
-    def only_child(self) -> "Element":
+    def only_child(self) -> Element:
         """Returns the single element in the content. Raises ValueError."""
         (child,) = elements(self.content)
         return child

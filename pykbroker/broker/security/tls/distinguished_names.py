@@ -56,7 +56,7 @@ def _escaped(text: str) -> str:
 class Rule(NamedTuple):
     """A mapping rule, RULE:pattern/replacement/[LU]. A `pattern` of None is DEFAULT, which keeps the name unchanged."""
 
-    pattern: "regex.Pattern[str] | re.Pattern[str] | None" = None
+    pattern: regex.Pattern[str] | re.Pattern[str] | None = None
     replacement: str = ""
     letter_case: str = ""
     timeout: float | None = None  # of one search, in seconds of CPU time (on Windows, of wall time)
@@ -111,7 +111,7 @@ def _timeout() -> float | None:
     return float(text)
 
 
-def _compile(pattern: str) -> "regex.Pattern[str] | re.Pattern[str]":
+def _compile(pattern: str) -> regex.Pattern[str] | re.Pattern[str]:
     from pykbroker.text.regex.java import TooLarge, compile_java, compile_large
 
     try:
@@ -133,10 +133,10 @@ def principal_of(name: str, rules: str) -> str:
     raise ValueError(f"no rule of ssl.principal.mapping.rules applies to {name}")
 
 
-def _fill(replacement: str, match: "regex.Match[str] | re.Match[str]") -> str:
+def _fill(replacement: str, match: regex.Match[str] | re.Match[str]) -> str:
     """Expands Java's replacement text: `$1`, `${name}` and backslash escapes. Raises ValueError where Java throws."""
 
-    def expand(placeholder: "re.Match[str]") -> str:
+    def expand(placeholder: re.Match[str]) -> str:
         escaped, digits, name = placeholder.groups()
         if escaped:
             return escaped

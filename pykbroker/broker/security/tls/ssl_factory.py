@@ -24,7 +24,7 @@ _STORES = ("ssl.keystore.location", "ssl.truststore.location")
 class SslFactory:
     """Holds the `context` for new connections. Existing connections keep the context that they started with."""
 
-    def __init__(self, config: "ListenerConfig", security_protocol: str, *, checks_peers: bool = False) -> None:
+    def __init__(self, config: ListenerConfig, security_protocol: str, *, checks_peers: bool = False) -> None:
         """Raises ConfigError.
 
         With `checks_peers`, new settings must let this broker connect with others that still have the old ones.
@@ -39,14 +39,14 @@ class SslFactory:
         self.context: ssl.SSLContext
         self._take(config)
 
-    def reconfigure(self, config: "ListenerConfig") -> None:
+    def reconfigure(self, config: ListenerConfig) -> None:
         """Reloads the stores if a setting or a file has changed. On ConfigError, the old context stays in use."""
         basis = _basis(config)
         if basis != self._basis:
             self._take(config)
             self._basis = basis
 
-    def check(self, config: "ListenerConfig") -> None:
+    def check(self, config: ListenerConfig) -> None:
         """Raises ConfigError if reconfigure() would reject `config`.
 
         Skips the check if the TLS settings are unchanged. A store file that was damaged after loading then cannot block
@@ -65,10 +65,10 @@ class SslFactory:
             return ANONYMOUS
         return principal_of(Certificate(certificate).subject, self._rules)
 
-    def _take(self, config: "ListenerConfig") -> None:
+    def _take(self, config: ListenerConfig) -> None:
         self.context, self._as_client, self._chain, self._rules = self._make(config)
 
-    def _make(self, config: "ListenerConfig") -> tuple[ssl.SSLContext, ssl.SSLContext | None, bytes, str]:
+    def _make(self, config: ListenerConfig) -> tuple[ssl.SSLContext, ssl.SSLContext | None, bytes, str]:
         """Returns a new context, a peer's context, the certificate chain, and the principal mapping rules."""
         rules = str(config.get("ssl.principal.mapping.rules"))
         try:
@@ -88,14 +88,14 @@ class SslFactory:
         return context, as_client, own[0].chain, rules
 
 
-def _peer_context(config: "ListenerConfig") -> ssl.SSLContext:
+def _peer_context(config: ListenerConfig) -> ssl.SSLContext:
     """Returns the context with which another broker with these settings would connect. Raises ConfigError."""
     context = client_context(config, is_node=True)
     context.check_hostname = False
     return context
 
 
-def _usable_peer_context(config: "ListenerConfig") -> ssl.SSLContext | None:
+def _usable_peer_context(config: ListenerConfig) -> ssl.SSLContext | None:
     """Returns None for settings that only a server can use. They must not stop the start of a single broker."""
     try:
         return _peer_context(config)
@@ -132,7 +132,7 @@ def _require_handshake(client: ssl.SSLContext, server: ssl.SSLContext) -> None:
     raise ConfigError("brokers with the old and the new settings could not complete a handshake")
 
 
-def _require_same_names(old: bytes, new: bytes, config: "ListenerConfig") -> None:
+def _require_same_names(old: bytes, new: bytes, config: ListenerConfig) -> None:
     """Raises ConfigError if the new certificate changes the DN or drops a SAN (CertificateEntries.ensureCompatible)."""
     from cryptography import x509
 
@@ -150,7 +150,7 @@ def _require_same_names(old: bytes, new: bytes, config: "ListenerConfig") -> Non
         )
 
 
-def _alternative_names(certificate: "x509.Certificate") -> set[str]:
+def _alternative_names(certificate: x509.Certificate) -> set[str]:
     from cryptography import x509
 
     try:
@@ -160,7 +160,7 @@ def _alternative_names(certificate: "x509.Certificate") -> set[str]:
     return {str(name.value) for name in extension.value}
 
 
-def _basis(config: "ListenerConfig") -> tuple[object, ...]:
+def _basis(config: ListenerConfig) -> tuple[object, ...]:
     """Returns the ssl.* settings and the state of the store files, which reconfigure() compares to detect changes."""
     return config.texts("ssl."), *(_identity(config.get(name)) for name in _STORES)
 

@@ -53,7 +53,7 @@ class KeyStore(NamedTuple):
         return "<KeyStore>"  # omit the fields, because the key is a secret
 
 
-def keys(config: "ListenerConfig") -> list[KeyStore]:
+def keys(config: ListenerConfig) -> list[KeyStore]:
     """Returns all keys of the key store, in the order in which Java tries them. Raises ConfigError."""
     key, chain = config.get("ssl.keystore.key"), config.get("ssl.keystore.certificate.chain")
     path, password = config.get("ssl.keystore.location"), config.get("ssl.keystore.password")
@@ -79,7 +79,7 @@ def keys(config: "ListenerConfig") -> list[KeyStore]:
     return _unlock(partial(_from_java, setting, content), password, key_password or password)
 
 
-def trusted_certificates(config: "ListenerConfig", *, for_clients: bool = False) -> bytes | None:
+def trusted_certificates(config: ListenerConfig, *, for_clients: bool = False) -> bytes | None:
     """Returns the trusted certificates, or None if no trust store is set. Raises ConfigError.
 
     `for_clients` is true if a listener uses them to verify client certificates.
@@ -233,7 +233,7 @@ def _unusable(setting: str, error: UnsupportedAlgorithm) -> ConfigError:
     return ConfigError(f"{setting}: this kind of key cannot be used here: {error}")
 
 
-def _key_as_pem(key: "PrivateKeyTypes") -> bytes:
+def _key_as_pem(key: PrivateKeyTypes) -> bytes:
     return key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
 
 

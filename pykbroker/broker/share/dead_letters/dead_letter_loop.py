@@ -31,7 +31,7 @@ MAX_READ_BYTES: Final = 1 << 20  # bytes per log read when records are copied
 CONFIGS: Final = {"errors.deadletterqueue.group.enable": "true", "message.timestamp.type": "CreateTime"}
 
 
-def dead_letter_queue(broker: "Services") -> DeadLetterQueue:
+def dead_letter_queue(broker: Services) -> DeadLetterQueue:
     def read(tp: TopicPartition, offset: int) -> bytes:
         return broker.replicas.read_for_load(tp, offset, MAX_READ_BYTES)
 
@@ -41,7 +41,7 @@ def dead_letter_queue(broker: "Services") -> DeadLetterQueue:
 class DeadLetterLoop:
     """Executes the steps of a DeadLetterQueue. run() runs until cancelled."""
 
-    def __init__(self, queue: DeadLetterQueue, broker: "Services", others: "Callable[[], OtherBrokers]") -> None:
+    def __init__(self, queue: DeadLetterQueue, broker: Services, others: Callable[[], OtherBrokers]) -> None:
         self._queue = queue
         self._broker = broker
         self._others = others

@@ -20,7 +20,7 @@ class Destination(NamedTuple):
 class QueueTopics:
     """Looks up dead letter topics. Every call reads the current configs and metadata."""
 
-    def __init__(self, broker: "Services") -> None:
+    def __init__(self, broker: Services) -> None:
         self._broker = broker
 
     def topic_of(self, group_id: str) -> str:

@@ -117,7 +117,7 @@ class _Records:
         finally:
             notice.cancel()
 
-    def _encoders(self, topic: str) -> "Encoders":
+    def _encoders(self, topic: str) -> Encoders:
         from pykbroker.cli.client.schema_source import RemoteSchemas
         from pykbroker.workbench.serde.encoders import encoders_for_records
 

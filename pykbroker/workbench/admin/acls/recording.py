@@ -60,7 +60,7 @@ async def keep_through_clear(kit: LocalCluster) -> None:
     kit.part(BrokerAccess).log.ignores_clear = kit.part(ControllerAccess).log.ignores_clear = True
 
 
-def _record(node: "Broker | Controller", log: AccessLog) -> None:
+def _record(node: Broker | Controller, log: AccessLog) -> None:
     if node.authorizer is None:
         node.authorizer = AllowAll()
     node.authorizer.access_log = log

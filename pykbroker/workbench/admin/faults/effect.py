@@ -33,7 +33,7 @@ class Effect:
     A subclass defines install() and remove(), and calls fire() whenever a client is affected.
     """
 
-    KINDS: ClassVar[dict[str, type["Effect"]]] = {}
+    KINDS: ClassVar[dict[str, type[Effect]]] = {}
 
     def __init_subclass__(cls) -> None:
         Effect.KINDS[cls.__name__] = cls

@@ -70,7 +70,7 @@ class _BelowMinIsr(ClusterFault):
 
 
 def _shrink_isr(
-    controller: "Controller", topic_id: Uuid, index: int, follower: int, image: MetadataImage
+    controller: Controller, topic_id: Uuid, index: int, follower: int, image: MetadataImage
 ) -> ControllerResult[None]:
     topic = image.topics.by_id(topic_id)
     if topic is None or follower == (partition := topic.partitions[index]).leader or follower not in partition.isr:

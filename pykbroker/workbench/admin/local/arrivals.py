@@ -31,7 +31,7 @@ class Changes:
             self._changed.set()
             self._changed = trio.Event()
 
-    async def until[T](self, find: "Callable[[], T | Coroutine[Any, Any, T | None] | None]") -> T:
+    async def until[T](self, find: Callable[[], T | Coroutine[Any, Any, T | None] | None]) -> T:
         """Returns the first result of `find` that is not None. `find` may be a coroutine function."""
         while True:
             self._has_waiters = True
@@ -52,7 +52,7 @@ class Arrivals:
         # By topic id and partition: the end offset after each append, and the sequence number of each append.
         self._ends: dict[tuple[Uuid, int], tuple[list[int], list[int]]] = {}
 
-    def add(self, partition: "Partition") -> None:
+    def add(self, partition: Partition) -> None:
         end = partition.log.log_end_offset
         ends, numbers = self._of(partition)
         if not ends or ends[-1] < end:
@@ -65,7 +65,7 @@ class Arrivals:
         self._count += count
         return self._count - count + 1
 
-    def add_reserved(self, partition: "Partition", end: int, number: int) -> None:
+    def add_reserved(self, partition: Partition, end: int, number: int) -> None:
         ends, numbers = self._of(partition)
         ends.append(end)
         numbers.append(number)
@@ -77,7 +77,7 @@ class Arrivals:
         if ends[at : at + 1] == [end]:  # the appends of a separate node are not recorded
             ends[at : at + 1], own[at : at + 1] = range(offset + 1, end + 1), numbers
 
-    def _of(self, partition: "Partition") -> tuple[list[int], list[int]]:
+    def _of(self, partition: Partition) -> tuple[list[int], list[int]]:
         return self._ends.setdefault((partition.topic_id, partition.topic_partition.partition), ([], []))
 
     def number(self, topic_id: Uuid, partition: int, offset: int) -> int:
@@ -99,7 +99,7 @@ class Watcher:
     """A replica.partition.Waiter on every partition of one broker. It follows the metadata to find new partitions."""
 
     def __init__(
-        self, replicas: "ReplicaManager", arrivals: Arrivals, changes: Changes, clock: "AdvanceableClock"
+        self, replicas: ReplicaManager, arrivals: Arrivals, changes: Changes, clock: AdvanceableClock
     ) -> None:
         self._replicas = replicas
         self._arrivals = arrivals
@@ -107,27 +107,27 @@ class Watcher:
         self._clock = clock
         replicas.on_wake.append(self._watch)
 
-    def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> "Steps":
+    def on_metadata_update(self, delta: MetadataDelta, image: MetadataImage) -> Steps:
         for partition in self._replicas.awake():
             self._watch(partition)
         self._changes.happened()
         return iter(())
 
-    def _watch(self, partition: "Partition") -> None:
+    def _watch(self, partition: Partition) -> None:
         partition.waiters.add(self)
         partition.end_waiters.add(self)
         if not self._clock.advanced_seconds and partition.is_leader:
             self._note_end(partition)  # The log may hold records that were written before the kit started.
 
-    def on_append(self, partition: "Partition", size: int) -> None:
+    def on_append(self, partition: Partition, size: int) -> None:
         self._arrivals.add(partition)
         self._note_end(partition)
         self._changes.happened()
 
-    def _note_end(self, partition: "Partition") -> None:
+    def _note_end(self, partition: Partition) -> None:
         self._clock.note_append(partition.topic_id, partition.topic_partition.partition, partition.log.log_end_offset)
 
-    def on_high_watermark(self, partition: "Partition") -> None:
+    def on_high_watermark(self, partition: Partition) -> None:
         self._changes.happened()
 
     def on_change(self) -> None:

@@ -25,7 +25,7 @@ _POLL_INTERVAL = 0.1  # seconds; separate nodes do not report their changes
 class Part:
     """A part of a LocalCluster that needs to hook into each broker before the broker serves."""
 
-    def __init__(self, kit: "LocalCluster") -> None:
+    def __init__(self, kit: LocalCluster) -> None:
         self.kit = kit
 
     def on_broker(self, node: Node) -> None:
@@ -68,7 +68,7 @@ class LocalCluster(Cluster):
         nodes: Nodes,
         clock: AdvanceableClock,
         nursery: trio.Nursery,
-        add_test_parts: Callable[["LocalCluster"], None],
+        add_test_parts: Callable[[LocalCluster], None],
     ) -> None:
         super().__init__(_LocalBrokers(nodes), nursery, nodes.secured)
         self.options = options
@@ -79,7 +79,7 @@ class LocalCluster(Cluster):
         nodes.on_broker = self._on_broker
 
     @staticmethod
-    def of(local: LocalBroker) -> "LocalCluster":
+    def of(local: LocalBroker) -> LocalCluster:
         """Returns the cluster in which a broker call runs."""
         return cast("LocalCluster", local.cluster)
 
@@ -109,7 +109,7 @@ class LocalCluster(Cluster):
         for part in self._hooks():
             part.on_broker(node)
 
-    def _image(self) -> "MetadataImage | None":
+    def _image(self) -> MetadataImage | None:
         return next((node.broker.image for node in self.nodes.serving()), None)
 
     def listeners(self) -> dict[str, str]:
@@ -122,7 +122,7 @@ class LocalCluster(Cluster):
         return [ListenerSecurity(endpoint, self.secured, chosen) for endpoint in node.endpoints]
 
     @property
-    def controller(self) -> "Controller | None":
+    def controller(self) -> Controller | None:
         self.nodes.check()
         return self.nodes.controller
 

@@ -61,7 +61,7 @@ class Keeper(NamedTuple):
     run_id: str
 
     @classmethod
-    def for_new_run(cls, folder: str) -> "Keeper":
+    def for_new_run(cls, folder: str) -> Keeper:
         """Raises ValueError if `folder` is empty or names a file."""
         if not folder or os.path.isfile(path := os.path.abspath(os.path.expanduser(folder))):
             raise ValueError(f"{folder!r} is not a folder: give the folder for the snapshots")

@@ -28,16 +28,16 @@ class Host(Protocol):
     """The part of Nodes that a Node uses."""
 
     nursery: trio.Nursery
-    clock: "AdvanceableClock"
+    clock: AdvanceableClock
     arrivals: Arrivals
     changes: Changes
     has_test: bool
-    on_broker: Callable[["Node"], None]
-    on_metadata: list[Callable[["Node"], None]]
+    on_broker: Callable[[Node], None]
+    on_metadata: list[Callable[[Node], None]]
 
     def failed(self, name: str, error: Exception) -> None: ...
 
-    def fence(self, node: "Node") -> None: ...
+    def fence(self, node: Node) -> None: ...
 
     async def spread(self) -> None: ...
 
@@ -45,7 +45,7 @@ class Host(Protocol):
 class Node:
     """Runs a new Broker at each start, with the same data and the same ports."""
 
-    def __init__(self, nodes: Host, config: "BrokerConfig", host: str, files: Files) -> None:
+    def __init__(self, nodes: Host, config: BrokerConfig, host: str, files: Files) -> None:
         self.number = config.node_id
         self.host, self.port = host, 0
         self.endpoints: list[Endpoint] = []  # the listeners for clients, with the ports that they got
@@ -121,7 +121,7 @@ class Node:
         nodes = self._nodes
         self.broker.follow_metadata(Watcher(self.broker.replicas, nodes.arrivals, nodes.changes, nodes.clock))
 
-    def on_metadata_update(self, delta: "MetadataDelta", image: "MetadataImage") -> None:
+    def on_metadata_update(self, delta: MetadataDelta, image: MetadataImage) -> None:
         self.metadata_offset = image.offset
         for observer in self._nodes.on_metadata:
             observer(self)

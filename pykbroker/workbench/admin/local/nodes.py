@@ -74,7 +74,7 @@ class Nodes:
 
     # Start and end
 
-    async def start(self, nursery: trio.Nursery, clock: "AdvanceableClock") -> None:
+    async def start(self, nursery: trio.Nursery, clock: AdvanceableClock) -> None:
         """Starts all nodes, and returns when the brokers serve and know each other. Raises ConfigError, StartError."""
         self.nursery, self.clock = nursery, clock
         self.folder = make_scratch_folder("pykbroker-")
@@ -96,9 +96,9 @@ class Nodes:
     def adopt(
         self,
         nursery: trio.Nursery,
-        clock: "AdvanceableClock",
-        broker: "Broker",
-        config: "BrokerConfig",
+        clock: AdvanceableClock,
+        broker: Broker,
+        config: BrokerConfig,
         host: str,
         port: int,
         scope: trio.CancelScope,

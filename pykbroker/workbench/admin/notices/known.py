@@ -28,7 +28,7 @@ class KnownNames(NamedTuple):
     partitions: dict[str, int]
 
     @classmethod
-    def empty(cls) -> "KnownNames":
+    def empty(cls) -> KnownNames:
         return cls({kind: {} for kind in _KINDS}, {})
 
     def add(self, kind: str, names: Iterable[str]) -> None:

@@ -115,7 +115,7 @@ async def _fill_new(cluster: Cluster, state: StartState, warn: Warn) -> None:
             await loading.write_file(cluster, name, records, warn, is_as_rehearsed=is_as_rehearsed)
 
 
-async def _with_retries(cluster: Cluster, state: StartState, warn: Warn, waiting: "_Waiting") -> None:
+async def _with_retries(cluster: Cluster, state: StartState, warn: Warn, waiting: _Waiting) -> None:
     deadline = inf
     while True:
         try:

@@ -44,7 +44,7 @@ class CachedCheck:
     `use` has the arguments that each get a result of their own, and `conditions` those that replace the last one.
     """
 
-    def __init__(self, project: "Project", schemas: str | None, use: object, conditions: object) -> None:
+    def __init__(self, project: Project, schemas: str | None, use: object, conditions: object) -> None:
         self._named = {file: stamp_of(file) for file in named_files(project, schemas)}
         self._records = [str(topic.records.path) for topic in project.topics.values() if topic.records]
         self._created_ns = time.time_ns()

@@ -66,7 +66,7 @@ class Summary(NamedTuple):
     has_keyless: bool = False
     max_partition: int = -1
 
-    def is_accepted(self, config: "LogConfig", partitions: int, now: int) -> bool:
+    def is_accepted(self, config: LogConfig, partitions: int, now: int) -> bool:
         """Returns whether a topic certainly accepts the records. Otherwise only its validation can decide."""
         largest_batch = min(self.size, max(self.max_size, MAX_BATCH_BYTES))
         limit = min(config.max_message_bytes, config.segment_bytes, config.max_decompressed_message_bytes)

@@ -51,7 +51,7 @@ class Deferred:
         self.data = data
 
     @classmethod
-    def of(cls, items: Iterable[object]) -> "Deferred":
+    def of(cls, items: Iterable[object]) -> Deferred:
         return cls(pack(list(items)))
 
     def __iter__(self) -> Iterator[Any]:

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 def prepare(
-    project: "Project | None",
+    project: Project | None,
     topics: Mapping[str, int | None],
     warn: Warn,
     *,
@@ -57,12 +57,12 @@ def prepare(
     return cached.store(Checked(state, warnings, since, until)).state
 
 
-def _has_files(project: "Project") -> bool:
+def _has_files(project: Project) -> bool:
     return project.changes_registry or any(each.records for each in project.topics.values())
 
 
 def _check(
-    project: "Project | None",
+    project: Project | None,
     topics: Mapping[str, int | None],
     warn: Warn,
     schemas: str | None,
@@ -112,11 +112,11 @@ def _check(
     return state._replace(warnings=frozenset(warnings)), until
 
 
-def _has_types(project: "Project | None") -> bool:
+def _has_types(project: Project | None) -> bool:
     return project is not None and any(any(topic.types) for topic in project.topics.values())
 
 
-def _with_schema_files(state: StartState, project: "Project | None", warn: Warn) -> StartState:
+def _with_schema_files(state: StartState, project: Project | None, warn: Warn) -> StartState:
     from pykbroker.workbench.registry.transfer.proto_path import ProtoPath
 
     search = ProtoPath(project.proto_path if project else ())

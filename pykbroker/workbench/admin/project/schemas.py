@@ -69,7 +69,7 @@ def _naming(folder: SchemaFolder, warn: Warn) -> Iterator[Warn]:
         raise ConfigError(one_line(f"{folder.origin}: {error}")) from None
 
 
-def read_folder(folder: SchemaFolder, project: "Project | None", warn: Warn, search: ProtoPath) -> SchemaFolder:
+def read_folder(folder: SchemaFolder, project: Project | None, warn: Warn, search: ProtoPath) -> SchemaFolder:
     """Returns the folder with its entries, and with those of the project's [subjects]."""
     mapped = project.subjects if project else {}
     if project and mapped:

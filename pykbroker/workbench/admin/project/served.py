@@ -57,7 +57,7 @@ class ServedProject:
         """The name of the project's directory."""
         return None if self.path is None else Path(self.path).parent.name
 
-    def read(self, path: str) -> "tuple[Project, StartState]":
+    def read(self, path: str) -> tuple[Project, StartState]:
         """Reads and checks the project as it is now. Call it in a thread. Raises ConfigError."""
         from pykbroker.workbench.project.reader import read_project
 
@@ -67,7 +67,7 @@ class ServedProject:
             self._cached = stamps, self._checked(project)
         return project, self._cached[1]
 
-    def _checked(self, project: "Project") -> StartState:
+    def _checked(self, project: Project) -> StartState:
         assert self.config is not None
         check = partial(prepare, project, self.topics, lambda _: None, schemas=self.schemas, origin="--topic")
         try:
@@ -77,7 +77,7 @@ class ServedProject:
                 raise
             return check(config=self.next_config(project))._replace(rejection=str(error))
 
-    def next_config(self, project: "Project") -> BrokerConfig:
+    def next_config(self, project: Project) -> BrokerConfig:
         """Returns the config of the next start, without the values of config providers, which only a start resolves."""
         from pykbroker.broker.config.releases.removed import without_other_releases
 
@@ -103,14 +103,14 @@ class ServedProject:
             if all(not stamp if file in absent else stamp and stamp[-1] < before for file, stamp in stamps):
                 self._cached = (self.at_start, stamps), state
 
-    def _stamps(self, project: "Project", state: StartState | None) -> "list[tuple[str, Stamp]]":
+    def _stamps(self, project: Project, state: StartState | None) -> list[tuple[str, Stamp]]:
         from pykbroker.workbench.project.stamps import named_files, stamp_of
 
         imported = map(str, (*state.schema_files, *state.absent_files)) if state else ()
         return [(file, stamp_of(file)) for file in (*named_files(project, self.schemas), *imported)]
 
 
-def _settings_of(project: "Project | None") -> dict[str, str]:
+def _settings_of(project: Project | None) -> dict[str, str]:
     return {name: text for name, text, _ in project.as_settings()} if project else {}
 
 

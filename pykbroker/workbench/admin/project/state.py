@@ -41,12 +41,12 @@ class StartRecords(NamedTuple):
     With `is_for_tests`, no limit on their age can reject the load.
     """
 
-    file: "RecordsFile"
+    file: RecordsFile
     digest: str
-    kept: "Iterable[NewRecord] | None"
-    summary: "Summary"
-    saved: "SavedTopic | None" = None
-    extent: "Extent | None" = None
+    kept: Iterable[NewRecord] | None
+    summary: Summary
+    saved: SavedTopic | None = None
+    extent: Extent | None = None
     declared: Mapping[str, str] = {}
     final_configs: Mapping[str, str | None] = {}
     is_for_tests: bool = False
@@ -83,7 +83,7 @@ class SchemaFolder(NamedTuple):
 
     origin: str
     path: Path | None
-    entries: "Iterable[Entry]" = ()
+    entries: Iterable[Entry] = ()
     subjects: Sequence[str] = ()  # of the entries
     has_mapped_files: bool = False
 
@@ -103,14 +103,14 @@ class StartState(NamedTuple):
 
     topics: dict[str, StartTopic]
     schemas: SchemaFolder | None = None
-    registry_records: "Sequence[NewRecord] | None" = ()
+    registry_records: Sequence[NewRecord] | None = ()
     warnings: frozenset[str] = frozenset()
-    types: Mapping[str, "TopicTypes"] = {}
+    types: Mapping[str, TopicTypes] = {}
     schema_files: Sequence[Path] = ()
     absent_files: Sequence[Path] = ()
     compatibility: str | None = None  # the registry's level
     cached: tuple[str, str] | None = None  # the file and the fingerprint under which cache.py has stored the state
-    rules: Mapping[str, "WriteRules"] = {}  # of the topics that have any
+    rules: Mapping[str, WriteRules] = {}  # of the topics that have any
     rejection: str | None = None  # why the running broker cannot use this state before it has the project's settings
     recent_between: tuple[float, float] | None = None  # the times in ms at which the generated records count as recent
 

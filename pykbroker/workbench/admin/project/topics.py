@@ -132,7 +132,7 @@ async def check_missing(cluster: Cluster, topics: Mapping[str, StartTopic]) -> N
                 await _lifts(cluster, name, topics[name], is_new=True)
 
 
-async def _lifts(cluster: Cluster, name: str, topic: StartTopic, *, is_new: bool) -> "list[Lift]":
+async def _lifts(cluster: Cluster, name: str, topic: StartTopic, *, is_new: bool) -> list[Lift]:
     """Returns the further configs with which a new topic accepts and keeps its saved records."""
     if topic.records is None or topic.records.extent is None:
         return []

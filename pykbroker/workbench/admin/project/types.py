@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from pykbroker.workbench.registry.transfer.proto_path import ProtoPath
 
 
-def with_types(state: StartState, project: Project, warn: Warn, search: "ProtoPath") -> StartState:
+def with_types(state: StartState, project: Project, warn: Warn, search: ProtoPath) -> StartState:
     """Returns the state with the project's types. Raises ProjectError."""
     from pykbroker.workbench.registry.transfer.files import FileError, read_type
 
@@ -58,7 +58,7 @@ def only_types(project: Project, warn: Warn) -> StartState:
     search = ProtoPath(project.proto_path)
 
     @cache
-    def registry() -> "State":
+    def registry() -> State:
         folder, rehearsal = read_folder(SchemaFolder("schemas", project.schemas), project, warn, search), Rehearsal()
         add_folder(folder, warn, rehearsal.schemas)
         return rehearsal.registry

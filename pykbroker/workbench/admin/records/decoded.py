@@ -75,14 +75,14 @@ class Given(NamedTuple):
     types: TopicTypes = NO_TYPES
 
     @classmethod
-    async def of(cls, key_text: str, value_text: str) -> "Given":
+    async def of(cls, key_text: str, value_text: str) -> Given:
         """Parses the schemas for the key and the value. Raises SchemaError."""
         if not (key_text or value_text):
             return cls()
         key, value = await in_thread(lambda: [parse_given(text) if text else None for text in (key_text, value_text)])
         return cls(key, value)
 
-    async def for_topic(self, cluster: Cluster, topic: str, key_type: str = "") -> "Given":
+    async def for_topic(self, cluster: Cluster, topic: str, key_type: str = "") -> Given:
         """Adds the project's types for the topic. `key_type` replaces that of the keys. Raises ValueError."""
         types = await topic_types(cluster, topic)
         if key_type := key_type.strip():
@@ -107,7 +107,7 @@ async def registered_schemas(cluster: Cluster, topic: str, keys: Collection[Sche
     """
     known = KnownSchemas()
 
-    def look_up(state: "State") -> None:
+    def look_up(state: State) -> None:
         for key in keys:
             try:
                 version = find_version(state, topic, key)
@@ -129,13 +129,13 @@ class OwnSchemas(NamedTuple):
     cluster: Cluster
     topic: str
 
-    def registered(self, schema: str | int) -> "Encoder":
+    def registered(self, schema: str | int) -> Encoder:
         from pykbroker.workbench.serde.schema_records import Encoder
 
         found = trio.from_thread.run(self._find, schema)
         return Encoder(found.subject, found.id, found.schema)
 
-    async def _find(self, schema: str | int) -> "Registered":
+    async def _find(self, schema: str | int) -> Registered:
         if isinstance(schema, str):
             return await (await registry_with(self.cluster, schema)).by_subject(schema)
         known = await registered_schemas(self.cluster, self.topic, [schema])
@@ -305,7 +305,7 @@ async def _with_schema_signs(cluster: Cluster, search: Search, given: Given) -> 
     for declared in filter(None, given.types):
         texts += [stored.text for _, stored in declared.texts.schemas] or ['"long"']
 
-    def add_registered(state: "State") -> None:
+    def add_registered(state: State) -> None:
         versions = [stored for name in state.subject_names() for stored in state.newest_first(name, deleted=True)]
         # Without its last byte, one frame stands for 256 ids.
         signs.extend({KEY_HEADER.encode(), VALUE_HEADER.encode(), *(framed(each.id, b"")[:-1] for each in versions)})
@@ -372,7 +372,7 @@ def _decode(parts: _Parts, known: KnownSchemas, given: Given, *, is_key: bool, i
     return decode(data, headers, known.schema, is_key=is_key, is_typed=is_typed, given=pasted, declared=declared)
 
 
-def _with_schema(content: Content, registered: "Registered") -> Content:
+def _with_schema(content: Content, registered: Registered) -> Content:
     return content._replace(schema_id=registered.id, subject=registered.subject, version=registered.version)
 
 

@@ -138,14 +138,14 @@ class OwnTopic:
     def may_lift_retention(self) -> bool:
         return not self._cluster.has_persistent_data and self._run(_has_default_retention)
 
-    def read_keys(self, keys: "TargetKeys") -> None:
+    def read_keys(self, keys: TargetKeys) -> None:
         try:
             if self._target:
                 self._run(_read_keys, keys)
         except (KafkaError, LookupError, OSError) as error:
             keys.problem = str(error)
 
-    def with_registry[T](self, function: "Callable[[Call], T]") -> T:
+    def with_registry[T](self, function: Callable[[Call], T]) -> T:
         return trio.from_thread.run(saved_schemas.with_registry, self._cluster, function)
 
     def holds(self, topic: str, record: NewRecord) -> bool:
@@ -199,7 +199,7 @@ async def _has_default_retention(cluster: Cluster, topic: str) -> bool:
     return own is None and not is_set_on_broker
 
 
-async def _read_keys(cluster: Cluster, topic: str, keys: "TargetKeys") -> None:
+async def _read_keys(cluster: Cluster, topic: str, keys: TargetKeys) -> None:
     if (described := (await describe_topics(cluster, [topic], read_committed=True)).get(topic)) is None:
         raise LookupError("it was deleted")
     ranges = {number: (offsets.start, offsets.records_end) for number, offsets in described.offsets.items()}

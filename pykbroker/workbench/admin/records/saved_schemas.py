@@ -21,7 +21,7 @@ def _one_thread(_: Cluster) -> trio.CapacityLimiter:
     return trio.CapacityLimiter(1)
 
 
-async def with_registry[T](cluster: Cluster, function: "Callable[[Call], T]") -> T:
+async def with_registry[T](cluster: Cluster, function: Callable[[Call], T]) -> T:
     """Runs a function that makes blocking REST calls. Such functions take turns, because they can change modes."""
     registry = await registry_of(cluster)
 
@@ -36,16 +36,16 @@ async def with_registry[T](cluster: Cluster, function: "Callable[[Call], T]") ->
     return await trio.to_thread.run_sync(function, call, limiter=cluster.part(_one_thread))
 
 
-async def uses_in(records: Sequence[NewRecord]) -> "Uses":
+async def uses_in(records: Sequence[NewRecord]) -> Uses:
     uses: Uses = await in_thread(lambda: import_module("pykbroker.workbench.registry.transfer.frames").Uses())
     await in_thread(lambda: uses.add(records))
     return uses
 
 
-async def exported(cluster: Cluster, topic: str, uses: "Uses", warn: "Warn") -> list[SavedSchema]:
+async def exported(cluster: Cluster, topic: str, uses: Uses, warn: Warn) -> list[SavedSchema]:
     """Returns the schemas for the first line of a saved topic."""
 
-    def export(call: "Call") -> list[SavedSchema]:
+    def export(call: Call) -> list[SavedSchema]:
         from pykbroker.workbench.registry.transfer.export import export_used
 
         return export_used(call, topic, uses, warn)

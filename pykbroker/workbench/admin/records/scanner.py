@@ -140,8 +140,8 @@ class Query(NamedTuple):
 
     filter: RecordFilter
     limit: int
-    fields: "FieldFilter | None" = None
-    prefilter: "Prefilter | None" = None
+    fields: FieldFilter | None = None
+    prefilter: Prefilter | None = None
 
     def verdict(self, record: BatchRecord) -> bool | None:
         """Returns whether the record has the fields. Returns False if it fails `filter`, and None if it is unknown."""

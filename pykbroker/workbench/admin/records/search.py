@@ -120,7 +120,7 @@ class Step(NamedTuple):
     resolved: list[str]
 
 
-async def step(cluster: Cluster, search: Search, field_filter: "FieldFilter | None" = None) -> Step:
+async def step(cluster: Cluster, search: Search, field_filter: FieldFilter | None = None) -> Step:
     """Runs one step of the search on all brokers. Raises LookupError, ValueError, KafkaError.
 
     Merges what the brokers have seen with the filter `search.where` into `field_filter`.
@@ -230,7 +230,7 @@ def _reader(log: UnifiedLog, low: int, high: int, search: Search) -> PartitionRe
     return PartitionReader(log, scanner, SMALL_PIECE_BYTES) if is_long else PartitionReader(log, scanner)
 
 
-def _field_filter(where: str) -> "FieldFilter":
+def _field_filter(where: str) -> FieldFilter:
     from pykbroker.workbench.serde.filtering.field_filter import FieldFilter
 
     return FieldFilter(where)
@@ -296,7 +296,7 @@ class _Cursor:
 
 
 async def _merge_partitions(
-    cursors: dict[int, _Cursor], search: Search, fields: "FieldFilter | None", turn: Turn
+    cursors: dict[int, _Cursor], search: Search, fields: FieldFilter | None, turn: Turn
 ) -> list[Mark]:
     sign = 1 if search.oldest_first else -1
     record_filter = RecordFilter(search.key, search.text, search.schema_signs, search.clue, search.other_key)

@@ -140,7 +140,7 @@ async def _schema_texts(cluster: Cluster, topics: list[str]) -> list[str] | None
     """Returns the registry's schemas and the topics' declared ones, or None if the registry cannot be read."""
     texts = [text for topic in topics for text in (await topic_types(cluster, topic)).schema_texts]
 
-    def add_registered(state: "State") -> None:
+    def add_registered(state: State) -> None:
         for subject in state.subject_names():
             texts.extend(version.content.text for version in state.newest_first(subject, deleted=True))
 

@@ -100,7 +100,7 @@ def _needs_schema(data: bytes | None, named: _Named, declared: str) -> bool:
     return subject_for(given, named.schema, declared) is not None
 
 
-def _with_schema(record: NewRecord, role: str, named: _Named, found: "Registered") -> NewRecord:
+def _with_schema(record: NewRecord, role: str, named: _Named, found: Registered) -> NewRecord:
     from pykbroker.workbench.serde.schema_records import Encoder
 
     if not _needs_schema(data := getattr(record, role), named, found.subject):

@@ -106,18 +106,18 @@ class _Parent:
     def hidden(self, topic: str) -> int:
         return int(self._call("hidden", topic))
 
-    def types(self, topic: str) -> "TopicTypes":
+    def types(self, topic: str) -> TopicTypes:
         types: TopicTypes = self._call("types", topic)
         return types
 
-    def schema(self, subject: str, key: "SchemaKey") -> "Schema":
+    def schema(self, subject: str, key: SchemaKey) -> Schema:
         schema: Schema = self._call("schema_texts", subject, key).cache().schema(key)
         return schema
 
     def version(self, subject: str, number: int) -> int:
         return int(self._call("version", subject, number))
 
-    def latest_schema(self, subject: str) -> "Schema | None":
+    def latest_schema(self, subject: str) -> Schema | None:
         texts = self._call("latest_texts", subject)
         return None if texts is None else texts.cache().schema(texts.schemas[0][0])
 

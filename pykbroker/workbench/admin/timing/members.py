@@ -96,7 +96,7 @@ class Members(Part):
                 activity.last += seconds
                 activity.before_last += seconds
 
-    def _timers_of_healthy(self, node: Node, timers: Timers, group: "Group") -> Iterator[tuple[str, ...]]:
+    def _timers_of_healthy(self, node: Node, timers: Timers, group: Group) -> Iterator[tuple[str, ...]]:
         group_id = group.group_id
         for member_id, member in group.members.items():
             # A member that has sent no request to this broker is not treated as silent, because it may still be moving

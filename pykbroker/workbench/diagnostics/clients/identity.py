@@ -252,7 +252,7 @@ class Client:
         of_groups = ((*each.subscribed, *(row[0] for row in each.stored)) for each in self.memberships)
         return set().union(*map(_topics_of, self.working), *of_groups)
 
-    def absorb(self, other: "Client") -> None:
+    def absorb(self, other: Client) -> None:
         self.working += other.working
         self.others += other.others
         self.count += other.count

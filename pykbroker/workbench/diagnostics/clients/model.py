@@ -22,7 +22,7 @@ class Figure(NamedTuple):
     most: int | None = 0
 
     @classmethod
-    def total(cls, figures: Iterable["Figure"]) -> "Figure":
+    def total(cls, figures: Iterable[Figure]) -> Figure:
         figures = list(figures)
         uppers = [figure.most for figure in figures if figure.most is not None]
         return cls(sum(figure.least for figure in figures), sum(uppers) if len(uppers) == len(figures) else None)
@@ -393,7 +393,7 @@ class Account(NamedTuple):
     ended: list[EndedProblem]
     throttled: tuple[ThrottledClient, ...] = ()
 
-    def about(self, name: str) -> "Account":
+    def about(self, name: str) -> Account:
         """Returns the part that concerns a group, a topic or a client id."""
         subjects = tuple(f"/subjects/{quote(name, safe='')}-{part}" for part in ("key", "value"))
         return self._replace(

@@ -27,7 +27,7 @@ Range = tuple[int, int]  # from the first offset to before the second
 class ReadCounter:
     """`is_serving` returns false once the broker's logs must no longer be read."""
 
-    def __init__(self, broker: "Services", is_serving: Callable[[], bool]) -> None:
+    def __init__(self, broker: Services, is_serving: Callable[[], bool]) -> None:
         self._broker, self._is_serving = broker, is_serving
         self._records = RecordCounter(broker, _MAX_HEADERS)
         self._prepared: set[str] = set()
@@ -41,7 +41,7 @@ class ReadCounter:
             while self._is_serving() and next(steps, _DONE) is not _DONE:
                 yield
 
-    def _log(self, topic: str, number: int) -> "UnifiedLog | None":
+    def _log(self, topic: str, number: int) -> UnifiedLog | None:
         partition = self._broker.replicas.find(topic, number) if self._is_serving() else None
         return None if partition is None else partition.log
 
@@ -64,7 +64,7 @@ class ReadCounter:
         is_compacted = log is not None and "compact" in log.config.cleanup_policy
         as_read = None if log is not None and is_compacted and log.compactions != read.compactions else log
 
-        def records(*ranges: Range, of: "UnifiedLog | None" = as_read) -> Figure:
+        def records(*ranges: Range, of: UnifiedLog | None = as_read) -> Figure:
             return Figure.total(_records_in(of, *each, history.is_read_committed) for each in _union(ranges))
 
         responses = [*(read.earlier or {}).items(), *([(read.first, read.latest)] if read.latest else [])]
@@ -109,7 +109,7 @@ class ReadCounter:
             went_back_to=read.went_back_to,
         )
 
-    def _end_of(self, log: "UnifiedLog | None", response: Response) -> Range:
+    def _end_of(self, log: UnifiedLog | None, response: Response) -> Range:
         """Returns the lowest and the highest offset at which a response may have ended, by repeating its read."""
         offset, size, readable_end = response
         if not size:
@@ -129,7 +129,7 @@ class ReadCounter:
         return (headers[-1].next_offset,) * 2 if headers else (offset + 1, readable_end)
 
 
-def _records_in(log: "UnifiedLog | None", first: int, end: int, is_read_committed: bool) -> Figure:
+def _records_in(log: UnifiedLog | None, first: int, end: int, is_read_committed: bool) -> Figure:
     """Returns the records in a range. Aborted ones do not count for a read_committed consumer, which drops them."""
     if first >= end:
         return Figure()
@@ -145,14 +145,14 @@ def _records_in(log: "UnifiedLog | None", first: int, end: int, is_read_committe
     return Figure(committed, end - first)
 
 
-def _has_aborts(log: "UnifiedLog", first: int, end: int) -> bool:
+def _has_aborts(log: UnifiedLog, first: int, end: int) -> bool:
     try:
         return any(aborted.first_offset < end for aborted in log.aborted_transactions(first, end))
     except OSError:  # the figure stays a range; fetches report the error
         return True
 
 
-def _begins_abort(log: "UnifiedLog | None", first: int, end: int) -> bool:
+def _begins_abort(log: UnifiedLog | None, first: int, end: int) -> bool:
     """Returns whether a range has the first record of an aborted transaction. The index shows none of the others."""
     if log is None or (first := max(first, log.log_start_offset)) >= end:
         return False
@@ -162,7 +162,7 @@ def _begins_abort(log: "UnifiedLog | None", first: int, end: int) -> bool:
         return False
 
 
-def _after_last_record(log: "UnifiedLog | None", end: int, history: ConnectionHistory) -> int:
+def _after_last_record(log: UnifiedLog | None, end: int, history: ConnectionHistory) -> int:
     """Returns the offset that a consumer commits after the records before `end`, which may precede some markers."""
     if log is None:
         return end

@@ -22,7 +22,7 @@ class Wait(NamedTuple):
     timeout: float
 
 
-def waits_of(view: "GroupView") -> Iterator[Wait]:
+def waits_of(view: GroupView) -> Iterator[Wait]:
     group, timers = view.group, view.shard.timers
     if isinstance(group, ClassicGroup):
         yield from _classic_wait(group, view)
@@ -33,7 +33,7 @@ def waits_of(view: "GroupView") -> Iterator[Wait]:
                 yield Wait("revoke", {member_id: member.client_id}, deadline, member.rebalance_timeout_ms / 1000)
 
 
-def _classic_wait(group: ClassicGroup, view: "GroupView") -> Iterator[Wait]:
+def _classic_wait(group: ClassicGroup, view: GroupView) -> Iterator[Wait]:
     timeout, deadline_of = group.rebalance_timeout_ms / 1000, view.shard.timers.deadline
     if group.state == PREPARING_REBALANCE and (deadline := deadline_of(join_timer(view.name))) is not None:
         if late := {key: member.client_id for key, member in group.members.items() if member.awaiting_join is None}:

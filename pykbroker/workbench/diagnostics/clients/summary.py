@@ -46,7 +46,7 @@ MIN_WAIT_SECONDS: Final = 1.0  # every rebalance waits for a moment
 class Summary:
     """`result` is complete once the caller has exhausted steps(). The caller may pause after each step."""
 
-    def __init__(self, broker: "Services", why: "Why", is_serving: Callable[[], bool]) -> None:
+    def __init__(self, broker: Services, why: Why, is_serving: Callable[[], bool]) -> None:
         self._broker, self._closed = broker, why.closed_connections
         self._wall_times = deepcopy(why.journal.wall_times)  # so that equal times stay equal between the steps
         # Any delay between these two readings would shift this broker's times against those of the others.

@@ -49,7 +49,7 @@ _ACTIVE_STATES = ["Stable", "PreparingRebalance", "CompletingRebalance", "Assign
 class Querier:
     """Runs queries, and keeps its connections until close(). `where` returns the endpoint of a live broker."""
 
-    def __init__(self, broker: "Services", where: Callable[[int], Endpoint | None], connect: "Connect") -> None:
+    def __init__(self, broker: Services, where: Callable[[int], Endpoint | None], connect: Connect) -> None:
         self._broker, self._where, self._connect = broker, where, connect
         self._channels: dict[Endpoint, NodeChannel] = {}
         self._unreachable: set[int] = set()

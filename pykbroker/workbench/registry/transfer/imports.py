@@ -134,7 +134,7 @@ def _raise(error: OSError) -> NoReturn:
     raise error
 
 
-def root_of(path: Path, folder_at: "Callable[[Path], Folder]") -> "Folder":
+def root_of(path: Path, folder_at: Callable[[Path], Folder]) -> Folder:
     """Returns the folder from which a given file's imports are searched.
 
     Protobuf's paths start at a common root, which is the nearest folder that has all imports. Otherwise it is the

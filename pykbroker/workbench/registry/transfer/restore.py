@@ -75,7 +75,7 @@ def forecast(
         raise NotRestored(f"{_cannot_register(of_keys)}: {rejection(error)}") from None
 
 
-def _add_all(restorer: "Restorer", schemas: Sequence[SavedSchema], needed: set[Place], warn: Warn) -> None:
+def _add_all(restorer: Restorer, schemas: Sequence[SavedSchema], needed: set[Place], warn: Warn) -> None:
     skipped: dict[str, RegistryError] = {}
     is_failing = False  # further calls might each wait for a timeout
     for schema in schemas:

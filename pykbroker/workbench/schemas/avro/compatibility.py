@@ -20,7 +20,7 @@ class _Place(NamedTuple):
     """
 
     link: Link
-    parent: "_Place | None"
+    parent: _Place | None
 
     def links(self) -> list[Link]:
         links: list[Link] = []

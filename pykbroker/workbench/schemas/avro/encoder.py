@@ -109,7 +109,7 @@ def _record_writer(record: RecordSchema, form: Form) -> _Writer:
     return write
 
 
-def _write_omitted(encoder: "_Encoder", field: Field, depth: int) -> None:
+def _write_omitted(encoder: _Encoder, field: Field, depth: int) -> None:
     if not is_optional(field):
         raise DataError(f"the field is missing and has no default; give a value of {describe(field.type)}")
     try:

@@ -53,7 +53,7 @@ class Link(NamedTuple):
     `pointer` is appended to the path in the reader's schema, and `step` to the path in a value.
     """
 
-    pair: "Pair"
+    pair: Pair
     pointer: str = ""
     step: str = ""
 
@@ -66,7 +66,7 @@ class Pair:
     writer: Node
     faults: list[ResolutionFault] = field(default_factory=list)
     links: list[Link] = field(default_factory=list)
-    parents: list["Pair"] = field(default_factory=list)
+    parents: list[Pair] = field(default_factory=list)
     failed_links: int = 0
     fits: bool = True
 

@@ -44,7 +44,7 @@ def draft_of(uri: Any) -> int | None:
 class Document:
     """The JSON of one schema, with the documents that it refers to. It does not change after it is created."""
 
-    def __init__(self, text: str, references: Mapping[str, "Document"]) -> None:
+    def __init__(self, text: str, references: Mapping[str, Document]) -> None:
         self.root = _load(text)
         self.draft = draft_of(self.root.get("$schema")) if isinstance(self.root, dict) else None
         self.references = dict(references)
@@ -67,7 +67,7 @@ class Document:
         names = (name for base, name in self._refs if _join(base, name) not in self._resources and not draft_of(name))
         return list(dict.fromkeys(names))
 
-    def resolve(self, owner: dict[str, Any], ref: str) -> tuple["Document", Any]:
+    def resolve(self, owner: dict[str, Any], ref: str) -> tuple[Document, Any]:
         """Returns the target of `ref`, which occurs in the object `owner`, and its document. Raises SchemaError."""
         name, _, fragment = ref.partition("#")
         uri = _join(self._bases.get(id(owner), ""), name)
@@ -99,7 +99,7 @@ class Document:
         return target
 
     @cached_property
-    def _indirect(self) -> "dict[str, Document]":
+    def _indirect(self) -> dict[str, Document]:
         """The indirectly referenced documents by name.
 
         Confluent lets a `$ref` name them too. The nearest has precedence.

@@ -41,7 +41,7 @@ class Node:
         names = self.facts.get("type", [])
         return [names] if isinstance(names, str) else list(names)
 
-    def for_property(self, name: str, budget: Budget) -> "list[Node]":
+    def for_property(self, name: str, budget: Budget) -> list[Node]:
         """Returns the subschemas that a property must fit. Raises TooComplex."""
         budget.spend(1)
         patterns = self.maps.get("patternProperties", {})
@@ -50,7 +50,7 @@ class Node:
             return [declared, *matching]
         return matching or ([self.child["additionalProperties"]] if "additionalProperties" in self.child else [])
 
-    def for_item(self, index: int) -> "Node | None":
+    def for_item(self, index: int) -> Node | None:
         """Returns the subschema that an array's item must fit."""
         prefix = self.lists.get("prefixItems")
         if prefix is None:

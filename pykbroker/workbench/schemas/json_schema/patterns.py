@@ -109,7 +109,7 @@ class Pattern:
 
 
 @lru_cache(maxsize=16)  # a compiled pattern can take megabytes
-def _compile(source: str) -> "regex.Pattern[str]":
+def _compile(source: str) -> regex.Pattern[str]:
     from pykbroker.text.regex.java import compile_java
 
     if len(source) > MAX_LENGTH:

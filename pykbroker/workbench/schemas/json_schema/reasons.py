@@ -24,7 +24,7 @@ class SchemaFinding(NamedTuple):
     name: str = ""
     reader: str = ""
     writer: str = ""
-    cause: "Sequence[SchemaFinding | Inside]" = ()
+    cause: Sequence[SchemaFinding | Inside] = ()
 
 
 class Inside(NamedTuple):
@@ -35,7 +35,7 @@ class Inside(NamedTuple):
 
     pointer: str
     field: str
-    findings: "Sequence[SchemaFinding | Inside]"
+    findings: Sequence[SchemaFinding | Inside]
 
 
 _LENIENT: Final = 'set "compatibilityPolicy": "LENIENT" in the subject\'s config'

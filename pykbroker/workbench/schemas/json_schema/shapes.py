@@ -30,7 +30,7 @@ class Shape:
 
     kind: str
     node: Node
-    parts: "tuple[Node | Shape, ...]" = ()
+    parts: tuple[Node | Shape, ...] = ()
     is_integer: bool = False
 
 

@@ -2,15 +2,14 @@
 
 from collections.abc import Generator
 from types import GeneratorType
-from typing import Any, Final, TypeAlias, TypeVar, overload
+from typing import Any, Final, overload
 
 MAX_CALL_DEPTH: Final = 50_000
 MAX_BACKTRACKING_SECONDS: Final = 2.0
 
-_T = TypeVar("_T")
 # A recursive function is a generator. It yields the generator of an inner call, and is sent that call's result.
 # If the inner call needs no recursion, its result can take the place of the generator.
-Call: TypeAlias = Generator[Any, Any, _T]
+type Call[T] = Generator[Any, Any, T]
 
 
 class TooComplex(Exception):

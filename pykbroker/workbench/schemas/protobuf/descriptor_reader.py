@@ -76,7 +76,7 @@ class _Record:
     def raw(self, number: int) -> bytes:
         return b"".join(self._chunks(number))
 
-    def records(self, number: int) -> list["_Record"]:
+    def records(self, number: int) -> list[_Record]:
         return [_Record(chunk, self._budget) for chunk in self._chunks(number)]
 
 

@@ -1,7 +1,5 @@
 """The declarations of one .proto file. A parser creates them, the linker completes them, and then nothing changes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Final, Literal, NamedTuple, TypeAlias

@@ -155,7 +155,7 @@ class ColumnReader:
             raise Mismatch from None
 
     @cached_property
-    def _members(self) -> "MemberReader":
+    def _members(self) -> MemberReader:
         return MemberReader(self.name, self.field, self.column, self._options, self._context.evidence, None)
 
     def _is_text_later(self, cell_type: CellType) -> bool:
@@ -228,7 +228,7 @@ class MemberReader:
         return value
 
     @cached_property
-    def _branches(self) -> dict[str, "MemberReader"]:
+    def _branches(self) -> dict[str, MemberReader]:
         column = self.column
         nulls = [each for each in column.types if each.kind == "null"]
         return {
@@ -240,11 +240,11 @@ class MemberReader:
         }
 
     @cached_property
-    def _shapes(self) -> list["_Shape"]:
+    def _shapes(self) -> list[_Shape]:
         shapes = map(self._shape, [self._top] if self._top else self._inner("object"))
         return sorted(shapes, key=lambda shape: (shape.is_open, len(shape.names)))
 
-    def _shape(self, columns: Columns) -> "_Shape":
+    def _shape(self, columns: Columns) -> _Shape:
         renamed = {field: name for name, field in self._options.columns.items()} if self._top else {}
         prefix = f"{self._cell.field}." if self._cell.field else ""
         readers = {
@@ -257,14 +257,14 @@ class MemberReader:
         return _Shape(frozenset(readers), members, other is not None, rest)
 
     @cached_property
-    def _items(self) -> "MemberReader | None":
+    def _items(self) -> MemberReader | None:
         inner = self._inner("array")
         return self._reader(self._cell.name, self._cell.field, inner[0].whole) if inner else None
 
     def _inner(self, kind: Kind) -> list[Columns]:
         return [each.inner() for each in self.column.types if each.kind == kind and each.inner]
 
-    def _reader(self, name: str, field: str, column: Column) -> "MemberReader | None":
+    def _reader(self, name: str, field: str, column: Column) -> MemberReader | None:
         """Returns None if nothing can change or be wrong in the field. Without options, only times can."""
         if self._options.has_cell_options or column.has(*TIMES, "object", "array"):
             return MemberReader(name, field, column, self._options, self._evidence, None)

@@ -29,7 +29,7 @@ _JSON_START = re.compile(rb'\s*[-0-9{\["tf]')
 class Declared:
     """The encoders of a topic. They cost requests, so `look_up` is called only when a record needs them."""
 
-    def __init__(self, look_up: Callable[[], "tuple[Encoder | None, Encoder | None]"], settling: str | None) -> None:
+    def __init__(self, look_up: Callable[[], tuple[Encoder | None, Encoder | None]], settling: str | None) -> None:
         """`settling` is as in reader.read()."""
         self._encoders, self._settling = cache(look_up), settling
         self.ids: set[int] = set()  # that it has written
@@ -89,7 +89,7 @@ def _declare(name: str) -> str:
     return f"declare the topic, and add its schema to your project's `schemas` as the subject TOPIC-{name}"
 
 
-def _unmarked_value(data: bytes, shown: Shown, encoder: "Encoder") -> Any:
+def _unmarked_value(data: bytes, shown: Shown, encoder: Encoder) -> Any:
     """Returns the decoded value, or None if the data cannot be one."""
     if shown.is_string and not encoder.codec and encoder.fits(data.decode()):
         return data.decode()
@@ -101,7 +101,7 @@ def _unmarked_value(data: bytes, shown: Shown, encoder: "Encoder") -> Any:
     return value if isinstance(value, dict | list) or encoder.fits(value) else None
 
 
-def _encode(form: Format, encoder: "Encoder", value: Any, size: int | None) -> bytes:
+def _encode(form: Format, encoder: Encoder, value: Any, size: int | None) -> bytes:
     """`size` is that of the original, if the dump has it."""
     schema = encoder.schema
     if form is formats.CONSUME:
@@ -114,7 +114,7 @@ def _encode(form: Format, encoder: "Encoder", value: Any, size: int | None) -> b
     return encoder.encode(value)
 
 
-def _encode_avro(form: Format, encoder: "Encoder", value: Any, size: int | None) -> bytes:
+def _encode_avro(form: Format, encoder: Encoder, value: Any, size: int | None) -> bytes:
     from pykbroker.workbench.serde.dumps.avro_json import Dialect
 
     root = cast("AvroSchema", encoder.schema).root

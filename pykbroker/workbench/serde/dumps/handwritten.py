@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     _LookUp = Callable[[], tuple[Encoder | None, Encoder | None]]
 
 
-def read(lines: Iterator[str], look_up: "_LookUp") -> tuple[RecordSpool, int]:
+def read(lines: Iterator[str], look_up: _LookUp) -> tuple[RecordSpool, int]:
     """Returns the records in the order of the file, and how many partitions they need. Raises ValueError.
 
     `look_up` returns the encoders for values and keys. It is called only if a record needs them."""
@@ -40,12 +40,12 @@ def read(lines: Iterator[str], look_up: "_LookUp") -> tuple[RecordSpool, int]:
 
 
 class _Reader:
-    def __init__(self, look_up: "_LookUp") -> None:
+    def __init__(self, look_up: _LookUp) -> None:
         self._look_up, self._options = look_up, ReadOptions(front_end=KIT.without_options)
         self._times = EventTimeReader("timestamp", "timestamp", None, self._options, Evidence(is_point_usual=True))
 
     @cached_property
-    def _encoders(self) -> "list[ValueEncoder | None]":
+    def _encoders(self) -> list[ValueEncoder | None]:
         from pykbroker.workbench.serde.schema_records import ValueEncoder
 
         return [ValueEncoder(encoder, self._options) if encoder else None for encoder in self._look_up()]

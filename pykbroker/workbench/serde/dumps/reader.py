@@ -56,7 +56,7 @@ def read(
     lines: Iterator[str],
     topic: str | None,
     warn: Callable[[str], object],
-    encoders: Callable[[str], "tuple[Encoder | None, Encoder | None]"],
+    encoders: Callable[[str], tuple[Encoder | None, Encoder | None]],
     *,
     is_converted: bool,
     settling: str | None,

@@ -30,15 +30,15 @@ class Sorted:
     def __iter__(self) -> Iterator[Entry]:
         return self._merged(self._runs)
 
-    def _merged(self, runs: list["array[int]"]) -> Iterator[Entry]:
+    def _merged(self, runs: list[array[int]]) -> Iterator[Entry]:
         return iter(heapq.merge(*(chain.from_iterable(self._blocks(run)) for run in runs)))
 
-    def _blocks(self, run: "array[int]") -> Iterator[list[Entry]]:
+    def _blocks(self, run: array[int]) -> Iterator[list[Entry]]:
         for start, end in pairwise(run):
             yield self._spool.load(start, end)
 
 
-def _write(entries: Iterable[Entry], spool: Spool) -> "array[int]":
+def _write(entries: Iterable[Entry], spool: Spool) -> array[int]:
     """Appends a run of sorted entries, and returns the boundaries of its blocks."""
     boundaries = array("q", [spool.size])
     for block in _parts(entries, _BLOCK_BYTES):

@@ -107,9 +107,9 @@ class _ProtobufCodec(Codec):
 class _AvroCodec(Codec):
     """A framing counts only if it is proven: by its fingerprint, or by a whole valid container."""
 
-    schema: "AvroSchema"
+    schema: AvroSchema
 
-    def __init__(self, schema: "AvroSchema", history: History | None) -> None:
+    def __init__(self, schema: AvroSchema, history: History | None) -> None:
         super().__init__(schema)
         self._history = history
         versions = history.others.items() if history else ()
@@ -144,11 +144,11 @@ class _AvroCodec(Codec):
         return Reading(value, self._other_reading(data))
 
     @cached_property
-    def _rivals(self) -> "dict[int, AvroSchema]":
+    def _rivals(self) -> dict[int, AvroSchema]:
         """Returns the versions that can read a value differently. Most cannot, and then cost nothing per record."""
         return {number: other for number, other in self._others.items() if not self.schema.always_agrees(other)}
 
-    def _writer(self, header: bytes) -> "AvroSchema | None":
+    def _writer(self, header: bytes) -> AvroSchema | None:
         """Returns the version whose single objects start with `header`."""
         if not header:
             return None

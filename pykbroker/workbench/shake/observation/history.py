@@ -162,7 +162,7 @@ class History:
         self.tick += 1
         return self.tick
 
-    def snapshot(self) -> "History":
+    def snapshot(self) -> History:
         """Returns a copy that gets no further writes, deliveries or commits."""
         events = {name: copy(getattr(self, name)) for name in ("writes", "deliveries", "commits", "moves", "aborted")}
         return replace(self, **events)

@@ -24,7 +24,7 @@ class Listing(NamedTuple):
     skip: int = 0
     limit: int = 100
 
-    def checked(self) -> "Listing":
+    def checked(self) -> Listing:
         page_of(self.skip, self.limit)
         return self
 

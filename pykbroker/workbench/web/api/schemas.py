@@ -107,11 +107,11 @@ async def list_subjects(
     """
     listing = Listing(match, skip, limit).checked()
 
-    def row(state: "State", latest: "Version") -> ListedSubject:
+    def row(state: State, latest: Version) -> ListedSubject:
         name, schema_type = latest.subject, latest.content.schema_type
         return ListedSubject(name, schema_type, _level(state, name), len(state.versions(name)), latest.id)
 
-    def page(state: "State") -> SubjectList:
+    def page(state: State) -> SubjectList:
         names = (name for name in state.subject_names() if listing.fits(name) or name_matches(name, match))
         found = [latest for name in names if (latest := state.find(name, _LATEST, deleted=deleted))]
         return SubjectList(len(found), [row(state, latest) for latest in listing.cut(found)])
@@ -129,7 +129,7 @@ async def describe_subject(
     """
     page = page_of(skip, limit)
 
-    def detail(state: "State") -> SubjectDetail | None:
+    def detail(state: State) -> SubjectDetail | None:
         def chosen(number: int | None) -> SchemaVersion | None:
             stored = None if number is None else state.find(name, number, deleted=True)
             return None if stored is None else _described(stored)
@@ -158,7 +158,7 @@ async def schema_text(cluster: Cluster, name: str, version: int = _LATEST) -> st
 async def compare_versions(cluster: Cluster, name: str, old: int, new: int) -> SchemaDifference:
     """Returns the lines of two versions of a subject and their references, with the changes from `old` to `new`."""
 
-    def load(state: "State") -> tuple["Version", "Version", Callable[[], list[str]]]:
+    def load(state: State) -> tuple[Version, Version, Callable[[], list[str]]]:
         before, after = (state.version_at(name, number, deleted=True) for number in (old, new))
         return before, after, _hazard_check(state, before, after)
 
@@ -215,7 +215,7 @@ async def delete_versions(cluster: Cluster, name: str, version: int | None = Non
         raise
 
 
-async def _call(registry: "Registry", method: str, path: str, body: Any = None, **query: object) -> Any:
+async def _call(registry: Registry, method: str, path: str, body: Any = None, **query: object) -> Any:
     """Calls the REST API. Raises RegistryError with plain sentences, because Confluent's format is for programs."""
     from pykbroker.workbench.registry.errors import RegistryError
     from pykbroker.workbench.registry.transfer.responses import rejection
@@ -234,7 +234,7 @@ def _subject_path(name: str) -> str:
     return path_of("subjects", name)
 
 
-def _hazard_check(state: "State", before: "Version", after: "Version") -> Callable[[], list[str]]:
+def _hazard_check(state: State, before: Version, after: Version) -> Callable[[], list[str]]:
     """Parses both versions, and returns the comparison as a function, which can run while the registry is unlocked."""
     if before.content.schema_type != after.content.schema_type:
         return list
@@ -246,27 +246,27 @@ def _hazard_check(state: "State", before: "Version", after: "Version") -> Callab
     return lambda: schema.hazards(previous)
 
 
-async def _read[T](cluster: Cluster, function: Callable[["State"], T]) -> T:
+async def _read[T](cluster: Cluster, function: Callable[[State], T]) -> T:
     return await (await registry_of(cluster)).read(function)
 
 
-def _level(state: "State", subject: str) -> str:
+def _level(state: State, subject: str) -> str:
     from pykbroker.workbench.registry.settings import LEVEL, config_for
 
     return str(config_for(state, subject)[LEVEL])
 
 
-def _lines(stored: "Version") -> list[str]:
+def _lines(stored: Version) -> list[str]:
     return lines_of(stored.content.schema_type, stored.content.text)
 
 
-def _compared(stored: "Version") -> list[str]:
+def _compared(stored: Version) -> list[str]:
     references = stored.content.references
     lines = [f"reference {name}: subject {subject}, version {number}" for name, subject, number in references]
     return lines + _lines(stored)
 
 
-def _described(stored: "Version") -> SchemaVersion:
+def _described(stored: Version) -> SchemaVersion:
     from pykbroker.workbench.registry.subjects import within
 
     content = stored.content

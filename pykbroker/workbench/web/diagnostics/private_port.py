@@ -19,7 +19,7 @@ _REPUBLISH_INTERVAL = 2.0
 
 def open_private_port(
     nursery: trio.Nursery,
-    get_cluster: "Callable[[], Cluster]",
+    get_cluster: Callable[[], Cluster],
     addresses: Iterable[str],
     publish: Callable[[RunningBroker], AbstractContextManager[None]] = published,
     *,

@@ -19,7 +19,7 @@ LEASE = 15.0  # seconds without a poll, after which the watcher counts as gone
 
 
 class Tail(Subscriber[Exchange]):
-    def __init__(self, broker: "Broker", watcher: str) -> None:
+    def __init__(self, broker: Broker, watcher: str) -> None:
         self.watcher = watcher
         self._broker = broker
         self._queue: list[tuple[int, Exchange]] = []
@@ -27,7 +27,7 @@ class Tail(Subscriber[Exchange]):
         self._polled_at = monotonic()
 
     @classmethod
-    def of(cls, broker: "Broker", watcher: str) -> "Tail":
+    def of(cls, broker: Broker, watcher: str) -> Tail:
         """Returns the watcher's Tail.
 
         The first call creates it and subscribes it to the broker's requests (`broker.tap`).

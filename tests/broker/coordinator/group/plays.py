@@ -45,7 +45,7 @@ SETTINGS = Settings("group", 0, 5.0, 1 << 20, batch_filter=without_repeats)
 class Inbox:
     """Receives the response to one request. It replaces Pending, so no task is needed."""
 
-    def __init__(self, play: "GroupPlay", actor: str) -> None:
+    def __init__(self, play: GroupPlay, actor: str) -> None:
         self.play = play
         self.actor = actor
         self.done = False
@@ -151,7 +151,7 @@ class GroupPlay(Playbook):
         else:
             waiter.done = finish
 
-    def __lshift__(self, event: Callable[[Any], object]) -> "GroupPlay":
+    def __lshift__(self, event: Callable[[Any], object]) -> GroupPlay:
         event(self)
         self.check_log()
         return self

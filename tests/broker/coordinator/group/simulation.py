@@ -63,7 +63,7 @@ class Client(ABC):
         return bool(self.epoch)
 
     @abstractmethod
-    def ask(self, run: "GroupRun") -> Event:
+    def ask(self, run: GroupRun) -> Event:
         """Returns the next request, and sets `waiting`."""
 
     @abstractmethod
@@ -74,7 +74,7 @@ class Client(ABC):
         self.waiting = None
 
     @abstractmethod
-    def leave(self, run: "GroupRun") -> Event: ...
+    def leave(self, run: GroupRun) -> Event: ...
 
 
 class GroupRun(Simulation, ABC):

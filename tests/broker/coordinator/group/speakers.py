@@ -223,7 +223,7 @@ class LocalSpeaker(Notes):
         resources = {**image.configs.resources, (GROUP_RESOURCE, group_id): configs}
         self._broker.image = image._replace(configs=ConfigsImage(resources))
 
-    async def _handle(self, connection: str, request: Message, version: int, answer: "Answer") -> None:
+    async def _handle(self, connection: str, request: Message, version: int, answer: Answer) -> None:
         answer.body = await handled(self._broker, connection, request, version)
         answer.arrived.set()
 

@@ -137,7 +137,7 @@ class TransactionPlay(Playbook):
         else:
             waiter.add_callback(answer)
 
-    def __lshift__(self, event: Callable[[Any], object]) -> "TransactionPlay":
+    def __lshift__(self, event: Callable[[Any], object]) -> TransactionPlay:
         event(self)
         self.check_log()
         return self

@@ -172,7 +172,7 @@ class Others:
     """A fake OtherBrokers for which broker 2 is unreachable."""
 
     @property
-    def admissions(self) -> "Others":
+    def admissions(self) -> Others:
         return self
 
     def ask(

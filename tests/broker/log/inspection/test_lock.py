@@ -28,7 +28,7 @@ def broker(directory: Path) -> subprocess.Popen[str]:
     )
 
 
-def answer(process: "subprocess.Popen[str]") -> str:
+def answer(process: subprocess.Popen[str]) -> str:
     assert process.stdout is not None
     return process.stdout.readline().strip()
 

@@ -63,7 +63,7 @@ def test_longer_file_left_by_a_crash_is_replaced(tmp_path: Path) -> None:
         (lambda data: data[:6] + b"\x7f" + data[7:], "does not match the file size"),
     ],
 )
-def test_corrupt_snapshot_raises(damage: "object", message: str, tmp_path: Path) -> None:
+def test_corrupt_snapshot_raises(damage: object, message: str, tmp_path: Path) -> None:
     path = Path(write(tmp_path))
     path.write_bytes(damage(path.read_bytes()))
     with pytest.raises(CorruptSnapshot, match=message):

@@ -53,7 +53,7 @@ def run_seeds(
     seeds: Iterable[int],
     folder: str | None = None,
     counts: Counter[str] | None = None,
-    kind: "type[Cluster] | None" = None,
+    kind: type[Cluster] | None = None,
 ) -> Counter[str]:
     """Runs the seeds and adds what happened to `counts`. Uses real files in `folder` if given. Errors name the seed."""
     counts = Counter() if counts is None else counts

@@ -55,7 +55,7 @@ class MemoryDisk:
         self._log = _MemoryLog(self, start, batches)
         return batches != old.batches
 
-    def copy_from(self, other: "MemoryDisk") -> None:
+    def copy_from(self, other: MemoryDisk) -> None:
         _DIRECTORIES[self.directory] = {name: data.copy() for name, data in _DIRECTORIES[other.directory].items()}
         self._log = _MemoryLog(self, other._log.base, list(other._log.batches))
 
@@ -86,7 +86,7 @@ class FileDisk:
             synced = next((at for header, at in iterate_batches(data) if header.base_offset >= durable_end), len(data))
             return file.truncate(rng.randint(synced, len(data))) < len(data)
 
-    def copy_from(self, other: "FileDisk") -> None:
+    def copy_from(self, other: FileDisk) -> None:
         shutil.copytree(other.directory, self.directory, dirs_exist_ok=True)
 
 
@@ -184,11 +184,11 @@ class _Region:
         self._data = data
 
     @property
-    def segments(self) -> "tuple[_Region]":
+    def segments(self) -> tuple[_Region]:
         return (self,)
 
     @property
-    def file(self) -> "_Region":
+    def file(self) -> _Region:
         return self
 
     def fileno(self) -> bytes:

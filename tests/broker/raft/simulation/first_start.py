@@ -55,7 +55,7 @@ class AheadOfRestoredLeader(KnownLimit):
 class NewProcess:
     """A controller that searches for its cluster."""
 
-    def __init__(self, cluster: "FirstStart", machine: Machine) -> None:
+    def __init__(self, cluster: FirstStart, machine: Machine) -> None:
         self.id = machine.id
         self.is_running = True
         self._cluster = cluster

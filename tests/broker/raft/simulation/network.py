@@ -51,7 +51,7 @@ class Call:
 
     __slots__ = ("deadline", "is_abandoned", "receiver", "request", "sender")
 
-    def __init__(self, sender: "Process", request: RaftRequest, deadline: float, *, is_abandoned: bool = False) -> None:
+    def __init__(self, sender: Process, request: RaftRequest, deadline: float, *, is_abandoned: bool = False) -> None:
         self.sender = sender
         self.receiver = request.where[1]
         self.request = request
@@ -74,7 +74,7 @@ class Network:
         self._random = rng.random
         self._counts = counts
 
-    def send(self, sender: "Process", request: RaftRequest) -> None:
+    def send(self, sender: Process, request: RaftRequest) -> None:
         timeline = self._timeline
         call = Call(sender, request, timeline.now + request.timeout)
         if (arrival := self._arrival(sender.id, call.receiver)) is None:

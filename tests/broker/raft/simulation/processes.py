@@ -67,7 +67,7 @@ class Process:
     raft: Observer | Voter
     observer: Observer
 
-    def __init__(self, cluster: "Cluster", machine: Machine) -> None:
+    def __init__(self, cluster: Cluster, machine: Machine) -> None:
         self.id = machine.id
         self.machine = machine
         self.is_running = True
@@ -182,7 +182,7 @@ class Process:
 class BrokerProcess(Process):
     """An observer, which sends one request at a time and does not sync its log."""
 
-    def __init__(self, cluster: "Cluster", machine: Machine) -> None:
+    def __init__(self, cluster: Cluster, machine: Machine) -> None:
         super().__init__(cluster, machine)
         self._is_waiting = False
         self.raft = self.observer = Observer(
@@ -217,7 +217,7 @@ class ControllerProcess(Process):
 
     raft: Voter
 
-    def __init__(self, cluster: "Cluster", machine: Machine) -> None:
+    def __init__(self, cluster: Cluster, machine: Machine) -> None:
         super().__init__(cluster, machine)
         self.state = LeaderState(self.log, self.id, CLUSTER_ID, {LISTENER: (HOST, self.id)})
         self.raft = Voter(

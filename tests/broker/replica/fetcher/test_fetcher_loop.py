@@ -29,7 +29,7 @@ class Leader:
         self.closed = 0
         self.where: Endpoint | None = HERE
 
-    def connect(self, endpoint: Endpoint, client_id: str) -> "Channel":
+    def connect(self, endpoint: Endpoint, client_id: str) -> Channel:
         self.opened.append((endpoint, client_id))
         return Channel(self)
 

@@ -52,7 +52,7 @@ class LongestLogElections:
     """The postponed elections of one active controller. Calls `on_waiting` when it postpones one."""
 
     def __init__(
-        self, image: MetadataImage, config: "BrokerConfig", clock: "Clock", on_waiting: Callable[[], None]
+        self, image: MetadataImage, config: BrokerConfig, clock: Clock, on_waiting: Callable[[], None]
     ) -> None:
         self._config = config
         self._clock = clock
@@ -155,7 +155,7 @@ class LongestLogElections:
 
     def _change(
         self, image: MetadataImage, topic: TopicImage, index: int, election: str | None, only: int | None = None
-    ) -> "PartitionChangeRecord | None":
+    ) -> PartitionChangeRecord | None:
         """Returns the record that elects Kafka's choice, or the replica `only`. Returns None if it elects no leader."""
         partition = topic.partitions[index]
         record = partition_change(

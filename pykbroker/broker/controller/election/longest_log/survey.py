@@ -116,5 +116,5 @@ class Survey[Key: (TopicPartition, TopicIdPartition)]:
         return request if request.topics else None
 
 
-def _by_topic[Key: (TopicPartition, TopicIdPartition)](keys: Iterable[Key]) -> "Iterable[tuple[str, Iterable[Key]]]":
+def _by_topic[Key: (TopicPartition, TopicIdPartition)](keys: Iterable[Key]) -> Iterable[tuple[str, Iterable[Key]]]:
     return groupby(sorted(keys, key=lambda key: key.topic), lambda key: key.topic)

@@ -33,7 +33,7 @@ Epochs = dict[TopicIdPartition, int]
 class SurveyLoop:
     """Completes the postponed elections."""
 
-    def __init__(self, controller: "Controller", elections: LongestLogElections, connect: "Connect") -> None:
+    def __init__(self, controller: Controller, elections: LongestLogElections, connect: Connect) -> None:
         self._controller = controller
         self._elections = elections
         self._connect = connect
@@ -56,7 +56,7 @@ class SurveyLoop:
                     await self._reported.wait()
             nursery.cancel_scope.cancel()
 
-    async def _survey(self, broker: "BrokerRegistration", epochs: Epochs) -> None:
+    async def _survey(self, broker: BrokerRegistration, epochs: Epochs) -> None:
         ends: dict[TopicIdPartition, LogEnd | None] = {}
         try:
             ends = await self._query(broker, epochs)
@@ -75,12 +75,12 @@ class SurveyLoop:
         self._busy.discard(broker.id)
         self._reported.set()
 
-    def _log_failure(self, broker: "BrokerRegistration", reason: object, level: int = WARNING) -> None:
+    def _log_failure(self, broker: BrokerRegistration, reason: object, level: int = WARNING) -> None:
         if broker.id not in self._failed:
             self._failed.add(broker.id)
             LOG.log(level, "Cannot compare the logs of broker %d before an election: %s", broker.id, reason)
 
-    async def _query(self, broker: "BrokerRegistration", epochs: Epochs) -> dict[TopicIdPartition, LogEnd | None]:
+    async def _query(self, broker: BrokerRegistration, epochs: Epochs) -> dict[TopicIdPartition, LogEnd | None]:
         """Raises ConfigError, NodeUnreachable, MalformedFrame."""
         # A listener for clients may advertise an address that leads to another broker from here.
         listener = inter_broker_listener(self._controller.config)
@@ -112,7 +112,7 @@ def _lacks_login(config: ListenerConfig, protocol: str) -> bool:
     return protocol == "SSL" and str(config.get("ssl.client.auth")).lower() == "required" and not has_key
 
 
-async def log_ends(channel: "NodeChannel", epochs: Epochs) -> dict[TopicIdPartition, LogEnd | None]:
+async def log_ends(channel: NodeChannel, epochs: Epochs) -> dict[TopicIdPartition, LogEnd | None]:
     """Returns the ends of a broker's logs, as Survey.ends. Raises NodeUnreachable, MalformedFrame."""
     survey = Survey(epochs)
     offsets = await channel.send(ApiKey.LIST_OFFSETS, LIST_OFFSETS_VERSION, survey.begin(), timeout=REQUEST_TIMEOUT)

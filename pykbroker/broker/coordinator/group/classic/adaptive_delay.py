@@ -40,7 +40,7 @@ class AdaptiveDelay:
 
     __slots__ = ("_group", "_image", "_limit_ms", "_reassignments", "_started", "_unassigned_topics", "store_held")
 
-    def __init__(self, group: "ClassicGroup", image: "Callable[[], MetadataImage]", started: float) -> None:
+    def __init__(self, group: ClassicGroup, image: Callable[[], MetadataImage], started: float) -> None:
         self._group = group
         self._image = image
         self._started = started
@@ -54,7 +54,7 @@ class AdaptiveDelay:
         is_alone = len(self._group.members) + len(self._group.pending_join) == 1
         return self._within(LONE_MEMBER_MS if is_alone else NEXT_MEMBER_MS, now)
 
-    def for_lookups_ms(self, lookups: "Lookups", now: float) -> int:
+    def for_lookups_ms(self, lookups: Lookups, now: float) -> int:
         """Returns how much longer to wait for clients that have found the coordinator, or 0 to end the join phase."""
         age_ms = (now - lookups.latest_of_others(self._group.group_id, self._started)) * 1000
         return self._within(round(max(NEXT_MEMBER_MS - age_ms, 0)), now)

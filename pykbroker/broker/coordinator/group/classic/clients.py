@@ -25,7 +25,7 @@ _KAFKA_GO_MAX_JOIN_VERSION: Final = 2
 _KAFKA_GO_SUBSCRIPTION: Final = b"\0\1"  # version 1, which other clients send only with a later JoinGroup version
 
 
-def needs_kafkas_delay(ctx: "RequestContext", protocols: "Protocols") -> bool:
+def needs_kafkas_delay(ctx: RequestContext, protocols: Protocols) -> bool:
     """Returns whether a JoinGroup is from franz-go, kafka-go or kafkajs. The last two send no software name."""
     version, _ = ctx.introduction or (None, b"")
     assignor, subscription = protocols[0] if protocols else ("", b"")

@@ -63,9 +63,9 @@ class Join:
 
     def __init__(
         self,
-        ctx: "RequestContext",
-        request: "JoinGroupRequest",
-        reply: "Reply[JoinGroupResponse]",
+        ctx: RequestContext,
+        request: JoinGroupRequest,
+        reply: Reply[JoinGroupResponse],
         protocols: Protocols | None = None,
     ) -> None:
         self.version = ctx.api_version
@@ -83,12 +83,12 @@ class Join:
         return (self.request.reason or "not provided")[:_MAX_REASON]
 
 
-def rebalance_timeout_of(ctx: "RequestContext", request: "JoinGroupRequest") -> int:
+def rebalance_timeout_of(ctx: RequestContext, request: JoinGroupRequest) -> int:
     """Returns the rebalance timeout in milliseconds. Version 0 has none, so its session timeout applies."""
     return request.rebalance_timeout_ms if ctx.api_version else request.session_timeout_ms
 
 
-def protocols_of(request: "JoinGroupRequest") -> Protocols:
+def protocols_of(request: JoinGroupRequest) -> Protocols:
     return tuple((entry.name, bytes(entry.metadata)) for entry in request.protocols)
 
 
@@ -98,7 +98,7 @@ class Joiner:
     __slots__ = ("_clock", "_max_size", "_new_id", "_rebalancer", "_timers")
 
     def __init__(
-        self, clock: "Clock", timers: "Timers", rebalancer: Rebalancer, max_size: int, new_id: Callable[[], str]
+        self, clock: Clock, timers: Timers, rebalancer: Rebalancer, max_size: int, new_id: Callable[[], str]
     ) -> None:
         self._clock = clock
         self._timers = timers

@@ -58,15 +58,15 @@ class ClassicGroups:
 
     def __init__(
         self,
-        clock: "Clock",
-        timers: "Timers",
-        groups: "Groups",
-        image: "Callable[[], MetadataImage]",
+        clock: Clock,
+        timers: Timers,
+        groups: Groups,
+        image: Callable[[], MetadataImage],
         *,
         initial_delay_ms: int | None,
         max_size: int,
         new_id: Callable[[], str],
-        tombstones: "Callable[[Group], list[CoordinatorRecord]]",
+        tombstones: Callable[[Group], list[CoordinatorRecord]],
     ) -> None:
         """`new_id` generates the random part of member ids. `tombstones` returns the records that delete a group."""
         self._clock = clock
@@ -81,9 +81,9 @@ class ClassicGroups:
 
     def join(
         self,
-        ctx: "RequestContext",
-        request: "JoinGroupRequest",
-        reply: "Reply[JoinGroupResponse]",
+        ctx: RequestContext,
+        request: JoinGroupRequest,
+        reply: Reply[JoinGroupResponse],
         protocols: Protocols | None = None,
     ) -> Outcome[None]:
         """Handles JoinGroup and sends any error to `reply`.
@@ -108,7 +108,7 @@ class ClassicGroups:
             self._join_new_group(existing, group_id, join, out)
         return out
 
-    def _join_new_group(self, replaced: "Group | None", group_id: str, join: Join, out: Outcome[None]) -> None:
+    def _join_new_group(self, replaced: Group | None, group_id: str, join: Join, out: Outcome[None]) -> None:
         """Creates a group and writes its record without members, so that the record precedes the group's offsets."""
         group = ClassicGroup(group_id, self._clock.wall_ms())
         self._groups.put(group)
@@ -279,7 +279,7 @@ class ClassicGroups:
 
     # -- loading and unloading
 
-    def replay(self, group_id: str, value: "GroupMetadataValue | None") -> None:
+    def replay(self, group_id: str, value: GroupMetadataValue | None) -> None:
         if value is None:
             group = self._groups.classic(group_id)
             if group is not None:

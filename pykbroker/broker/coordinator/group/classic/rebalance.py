@@ -88,7 +88,7 @@ class Rebalancer:
     __slots__ = ("_clock", "_fixed_delay_ms", "_image", "_is_adaptive", "_timers", "lookups")
 
     def __init__(
-        self, clock: "Clock", timers: "Timers", initial_delay_ms: int | None, image: "Callable[[], MetadataImage]"
+        self, clock: Clock, timers: Timers, initial_delay_ms: int | None, image: Callable[[], MetadataImage]
     ) -> None:
         self._clock = clock
         self._image = image

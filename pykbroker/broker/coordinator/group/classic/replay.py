@@ -9,7 +9,7 @@ if TYPE_CHECKING:
     from pykbroker.protocol.persisted.group.group_metadata import GroupMetadataValue
 
 
-def loaded_group(group_id: str, value: "GroupMetadataValue") -> ClassicGroup:
+def loaded_group(group_id: str, value: GroupMetadataValue) -> ClassicGroup:
     """Builds a group from its record. The state is Stable, or Empty if there are no members."""
     group = ClassicGroup(group_id, value.current_state_timestamp, STABLE if value.members else EMPTY)
     group.generation_id = value.generation

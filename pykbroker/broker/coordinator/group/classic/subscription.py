@@ -42,7 +42,7 @@ def parse_topics(subscription: bytes) -> list[str]:
     return ConsumerProtocolSubscription.decode(subscription, 0, position)[0].topics
 
 
-def parse_subscription(data: bytes) -> "ConsumerProtocolSubscription":
+def parse_subscription(data: bytes) -> ConsumerProtocolSubscription:
     """Parses a subscription, ignoring fields that newer versions append. Raises MalformedFrame."""
     from pykbroker.protocol.embedded.consumer_protocol import ConsumerProtocolSubscription
 
@@ -50,7 +50,7 @@ def parse_subscription(data: bytes) -> "ConsumerProtocolSubscription":
     return ConsumerProtocolSubscription.decode(data, version, position)[0]
 
 
-def parse_assignment(data: bytes) -> "ConsumerProtocolAssignment":
+def parse_assignment(data: bytes) -> ConsumerProtocolAssignment:
     """Parses an assignment. Raises MalformedFrame."""
     from pykbroker.protocol.embedded.consumer_protocol import ConsumerProtocolAssignment
 
@@ -58,7 +58,7 @@ def parse_assignment(data: bytes) -> "ConsumerProtocolAssignment":
     return ConsumerProtocolAssignment.decode(data, version, position)[0]
 
 
-def encode_assignment(partitions: "Mapping[Uuid, Iterable[int]]", topics: "TopicsImage", subscription: bytes) -> bytes:
+def encode_assignment(partitions: Mapping[Uuid, Iterable[int]], topics: TopicsImage, subscription: bytes) -> bytes:
     """Encodes an assignment in the version of the member's `subscription`. Omits deleted topics."""
     from pykbroker.protocol.embedded.consumer_protocol import ConsumerProtocolAssignment, TopicPartition
 
@@ -72,8 +72,8 @@ def encode_assignment(partitions: "Mapping[Uuid, Iterable[int]]", topics: "Topic
 
 
 def reported_partitions(
-    subscription: "ConsumerProtocolSubscription", topics: "TopicsImage"
-) -> "dict[Uuid, frozenset[int]]":
+    subscription: ConsumerProtocolSubscription, topics: TopicsImage
+) -> dict[Uuid, frozenset[int]]:
     """Returns the partitions that a classic member reports as owned, by topic id. Omits unknown topics."""
     return {
         topics.by_name[entry.topic].id: frozenset(entry.partitions)

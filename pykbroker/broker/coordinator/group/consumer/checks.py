@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 FIRST_VERSION_WITH_CLIENT_IDS: Final = 1
 
 
-def check_heartbeat(request: "ConsumerGroupHeartbeatRequest", version: int, assignors: Collection[str]) -> None:
+def check_heartbeat(request: ConsumerGroupHeartbeatRequest, version: int, assignors: Collection[str]) -> None:
     """Validates the request's fields. Raises KafkaError INVALID_REQUEST, UNSUPPORTED_ASSIGNOR."""
     if version >= FIRST_VERSION_WITH_CLIENT_IDS or request.member_epoch > 0 or request.member_epoch == LEAVE:
         not_empty(request.member_id, "MemberId")
@@ -40,7 +40,7 @@ def check_heartbeat(request: "ConsumerGroupHeartbeatRequest", version: int, assi
         )
 
 
-def _check_join(request: "ConsumerGroupHeartbeatRequest") -> None:
+def _check_join(request: ConsumerGroupHeartbeatRequest) -> None:
     if request.rebalance_timeout_ms == -1:
         invalid("RebalanceTimeoutMs must be provided in first request.")
     if request.topic_partitions is None or request.topic_partitions:

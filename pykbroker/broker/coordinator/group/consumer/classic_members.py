@@ -44,13 +44,13 @@ class ClassicSide:
 
     __slots__ = ("_consumers",)
 
-    def __init__(self, consumers: "ConsumerGroups") -> None:
+    def __init__(self, consumers: ConsumerGroups) -> None:
         self._consumers = consumers
 
     # -- JoinGroup
 
     def join(
-        self, group: ConsumerGroup, ctx: "RequestContext", request: JoinGroupRequest, reply: Reply[JoinGroupResponse]
+        self, group: ConsumerGroup, ctx: RequestContext, request: JoinGroupRequest, reply: Reply[JoinGroupResponse]
     ) -> Outcome[None]:
         consumers = self._consumers
         out: Outcome[None] = Outcome()
@@ -87,11 +87,11 @@ class ClassicSide:
 
     def _join(
         self,
-        ctx: "RequestContext",
+        ctx: RequestContext,
         group: ConsumerGroup,
         old: ConsumerMember,
         new: ConsumerMember,
-        subscription: "ConsumerProtocolSubscription",
+        subscription: ConsumerProtocolSubscription,
         request: JoinGroupRequest,
         reply: Reply[JoinGroupResponse],
         out: Outcome[None],
@@ -233,7 +233,7 @@ def _check_protocol(member: ConsumerMember, request: SyncGroupRequest) -> None:
         raise KafkaError(ErrorCode.INCONSISTENT_GROUP_PROTOCOL)
 
 
-def _subscription(request: JoinGroupRequest) -> "ConsumerProtocolSubscription":
+def _subscription(request: JoinGroupRequest) -> ConsumerProtocolSubscription:
     try:
         return parse_subscription(bytes(request.protocols[0].metadata))
     except MalformedFrame as error:
@@ -242,9 +242,9 @@ def _subscription(request: JoinGroupRequest) -> "ConsumerProtocolSubscription":
 
 def _updated(
     member: ConsumerMember,
-    ctx: "RequestContext",
+    ctx: RequestContext,
     request: JoinGroupRequest,
-    subscription: "ConsumerProtocolSubscription",
+    subscription: ConsumerProtocolSubscription,
 ) -> ConsumerMember:
     instance_id, timeout = request.group_instance_id, rebalance_timeout_of(ctx, request)
     return member._replace(

@@ -15,7 +15,7 @@ CLASSIC_MEMBER = 0
 CONSUMER_MEMBER = 1
 
 
-def described_consumer(group: ConsumerGroup, default_assignor: str, topics: "TopicsImage") -> DescribedGroup:
+def described_consumer(group: ConsumerGroup, default_assignor: str, topics: TopicsImage) -> DescribedGroup:
     epochs, members = group.committed_epochs, group.committed_members()
     return DescribedGroup(
         group_id=group.group_id,
@@ -27,7 +27,7 @@ def described_consumer(group: ConsumerGroup, default_assignor: str, topics: "Top
     )
 
 
-def _member(group: ConsumerGroup, member: ConsumerMember, topics: "TopicsImage") -> Member:
+def _member(group: ConsumerGroup, member: ConsumerMember, topics: TopicsImage) -> Member:
     holds: dict[Uuid, set[int]] = {}
     for owned in (member.owned, member.revoking):
         for topic_id, entries in owned.items():
@@ -48,7 +48,7 @@ def _member(group: ConsumerGroup, member: ConsumerMember, topics: "TopicsImage")
     )
 
 
-def _assignment(partitions: Mapping[Uuid, Iterable[int]], topics: "TopicsImage") -> Assignment:
+def _assignment(partitions: Mapping[Uuid, Iterable[int]], topics: TopicsImage) -> Assignment:
     """Converts `partitions` to the response format, omitting deleted topics."""
     entries = [
         TopicPartitions(topic_id=topic_id, topic_name=topic.name, partitions=sorted(indexes))

@@ -71,11 +71,11 @@ class ConsumerGroups:
     def __init__(
         self,
         settings: ConsumerSettings,
-        clock: "Clock",
-        timers: "Timers",
-        groups: "Groups",
-        image: "Callable[[], MetadataImage]",
-        authorizer: "StandardAuthorizer | None" = None,
+        clock: Clock,
+        timers: Timers,
+        groups: Groups,
+        image: Callable[[], MetadataImage],
+        authorizer: StandardAuthorizer | None = None,
     ) -> None:
         self.clock = clock
         self.groups = groups
@@ -95,12 +95,12 @@ class ConsumerGroups:
 
     def heartbeat(
         self,
-        ctx: "RequestContext",
-        request: "ConsumerGroupHeartbeatRequest",
+        ctx: RequestContext,
+        request: ConsumerGroupHeartbeatRequest,
         topics: frozenset[str] | None = None,
         *,
         has_fault: bool = False,
-    ) -> "Outcome[ConsumerGroupHeartbeatResponse]":
+    ) -> Outcome[ConsumerGroupHeartbeatResponse]:
         """Handles a heartbeat. `topics` is the subscription, if already converted to a set. Raises KafkaError.
 
         `has_fault` is true if an injected fault may delay heartbeats. A short interval would make librdkafka time out.
@@ -144,7 +144,7 @@ class ConsumerGroups:
 
     def _response(
         self, member: ConsumerMember, interval_ms: int, *, with_assignment: bool
-    ) -> "ConsumerGroupHeartbeatResponse":
+    ) -> ConsumerGroupHeartbeatResponse:
         from pykbroker.protocol.messages.consumer_group_heartbeat import (
             Assignment,
             ConsumerGroupHeartbeatResponse,
@@ -180,7 +180,7 @@ class ConsumerGroups:
     def _member(
         self,
         group: ConsumerGroup,
-        request: "ConsumerGroupHeartbeatRequest",
+        request: ConsumerGroupHeartbeatRequest,
         reported: Partitions | None,
         out: Outcome[Any],
     ) -> ConsumerMember:
@@ -217,7 +217,7 @@ class ConsumerGroups:
 
     def subscribe(
         self,
-        ctx: "RequestContext",
+        ctx: RequestContext,
         group: ConsumerGroup,
         old: ConsumerMember,
         new: ConsumerMember,
@@ -233,7 +233,7 @@ class ConsumerGroups:
 
     def change(
         self,
-        ctx: "RequestContext",
+        ctx: RequestContext,
         group: ConsumerGroup,
         old: ConsumerMember,
         new: ConsumerMember,
@@ -310,7 +310,7 @@ class ConsumerGroups:
 
     # -- leaving
 
-    def _leave(self, request: "ConsumerGroupHeartbeatRequest") -> "Outcome[ConsumerGroupHeartbeatResponse]":
+    def _leave(self, request: ConsumerGroupHeartbeatRequest) -> Outcome[ConsumerGroupHeartbeatResponse]:
         from pykbroker.protocol.messages.consumer_group_heartbeat import ConsumerGroupHeartbeatResponse
 
         group = self.groups.require(request.group_id)
@@ -412,7 +412,7 @@ class ConsumerGroups:
                     self.timers.after_step(group.group_id, member)
 
 
-def _is_unaffected(group: ConsumerGroup, old: "TopicsImage", new: "TopicsImage") -> bool:
+def _is_unaffected(group: ConsumerGroup, old: TopicsImage, new: TopicsImage) -> bool:
     """Returns whether the group's subscribed topics are the same in both images."""
     if old is new:
         return True
@@ -421,7 +421,7 @@ def _is_unaffected(group: ConsumerGroup, old: "TopicsImage", new: "TopicsImage")
     return list(map(old.by_name.get, names)) == list(map(new.by_name.get, names))
 
 
-def _reported(request: "ConsumerGroupHeartbeatRequest") -> Partitions | None:
+def _reported(request: ConsumerGroupHeartbeatRequest) -> Partitions | None:
     if request.topic_partitions is None:
         return None
     reported: dict[Uuid, frozenset[int]] = {}
@@ -430,7 +430,7 @@ def _reported(request: "ConsumerGroupHeartbeatRequest") -> Partitions | None:
     return reported
 
 
-def _is_full(request: "ConsumerGroupHeartbeatRequest") -> bool:
+def _is_full(request: ConsumerGroupHeartbeatRequest) -> bool:
     """Returns whether the request resends all fields."""
     subscribes = request.subscribed_topic_names is not None or request.subscribed_topic_regex is not None
     return request.rebalance_timeout_ms != -1 and subscribes and request.topic_partitions is not None
@@ -438,8 +438,8 @@ def _is_full(request: "ConsumerGroupHeartbeatRequest") -> bool:
 
 def _updated_member(
     member: ConsumerMember,
-    ctx: "RequestContext",
-    request: "ConsumerGroupHeartbeatRequest",
+    ctx: RequestContext,
+    request: ConsumerGroupHeartbeatRequest,
     topics: frozenset[str] | None,
 ) -> ConsumerMember:
     """Returns the member updated from the request. Fields that the request omits keep their values."""

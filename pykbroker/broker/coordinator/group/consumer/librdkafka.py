@@ -47,8 +47,8 @@ class PacedHeartbeat(NamedTuple):
 
     @classmethod
     def after(
-        cls, last: "PacedHeartbeat | None", ctx: "RequestContext", epoch: int, reported: Partitions | None
-    ) -> "PacedHeartbeat":
+        cls, last: PacedHeartbeat | None, ctx: RequestContext, epoch: int, reported: Partitions | None
+    ) -> PacedHeartbeat:
         """Returns the heartbeat that follows the member's `last` one."""
         address = ctx.client_host, ctx.client_port
         return cls(

@@ -51,7 +51,7 @@ class ConsumerMember(NamedTuple):
     def is_reconciled_to(self, assignment_epoch: int) -> bool:
         return self.state == MemberState.STABLE and self.epoch == assignment_epoch
 
-    def moved_to(self, epoch: int) -> "ConsumerMember":
+    def moved_to(self, epoch: int) -> ConsumerMember:
         """Returns a copy of the member with `epoch`. Its old epoch becomes its previous epoch, even if unchanged."""
         return self._replace(epoch=epoch, previous_epoch=self.epoch)
 

@@ -53,7 +53,7 @@ class Migration:
 
     __slots__ = ("_consumers", "_rebalancer")
 
-    def __init__(self, consumers: "ConsumerGroups", rebalancer: Rebalancer) -> None:
+    def __init__(self, consumers: ConsumerGroups, rebalancer: Rebalancer) -> None:
         self._consumers = consumers
         self._rebalancer = rebalancer
 
@@ -261,7 +261,7 @@ def _classic_member(group_id: str, member: ConsumerMember) -> ClassicMember:
     )
 
 
-def _records(group: ConsumerGroup) -> "list[CoordinatorRecord]":
+def _records(group: ConsumerGroup) -> list[CoordinatorRecord]:
     """Returns all records of a newly converted group."""
     group_id, epochs = group.group_id, group.epochs
     members = [member for _, member in group.members.items()]

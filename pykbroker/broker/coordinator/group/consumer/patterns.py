@@ -54,7 +54,7 @@ class _Resolution:
     """Matches a group's regexes against all topic names, in slices. `may_see` filters out unauthorized topics."""
 
     def __init__(
-        self, image: "MetadataImage", regexes: list[str], started_ms: int, may_see: Callable[[str], bool] | None
+        self, image: MetadataImage, regexes: list[str], started_ms: int, may_see: Callable[[str], bool] | None
     ) -> None:
         self.version = image.offset
         self.started_ms = started_ms
@@ -62,7 +62,7 @@ class _Resolution:
         self.matches: dict[str, set[str]] = {regex: set() for regex in regexes}
         self._work = self._match(image.topics.names())
 
-    def step(self, clock: "Clock") -> bool:
+    def step(self, clock: Clock) -> bool:
         """Matches for a few milliseconds. Returns False when finished."""
         ends = clock.monotonic() + _BUDGET
         for _ in islice(self._work, _SLICE):
@@ -90,13 +90,13 @@ class Patterns:
 
     def __init__(
         self,
-        clock: "Clock",
-        timers: "Timers",
-        groups: "Groups",
-        image: "Callable[[], MetadataImage]",
-        hasher: "MetadataHasher",
-        settings: "ConsumerSettings",
-        authorizer: "StandardAuthorizer | None" = None,
+        clock: Clock,
+        timers: Timers,
+        groups: Groups,
+        image: Callable[[], MetadataImage],
+        hasher: MetadataHasher,
+        settings: ConsumerSettings,
+        authorizer: StandardAuthorizer | None = None,
     ) -> None:
         self._authorizer = authorizer
         self._clock = clock
@@ -111,7 +111,7 @@ class Patterns:
 
     def update(
         self,
-        ctx: "RequestContext",
+        ctx: RequestContext,
         group: ConsumerGroup,
         old: ConsumerMember,
         new: ConsumerMember,
@@ -142,7 +142,7 @@ class Patterns:
         return (Change.RESOLVED if new.regex in group.patterns else Change.UPDATED), False
 
     def _maybe_resolve(
-        self, ctx: "RequestContext", group: ConsumerGroup, old: ConsumerMember, new: ConsumerMember, is_new: bool
+        self, ctx: RequestContext, group: ConsumerGroup, old: ConsumerMember, new: ConsumerMember, is_new: bool
     ) -> None:
         if group.group_id in self._running:
             return
@@ -161,7 +161,7 @@ class Patterns:
             self._running[group.group_id] = _Resolution(self._image(), regexes, now_ms, self._visible_to(ctx))
             self._timers.schedule((PATTERNS, group.group_id), self._clock.monotonic())
 
-    def _visible_to(self, ctx: "RequestContext") -> Callable[[str], bool] | None:
+    def _visible_to(self, ctx: RequestContext) -> Callable[[str], bool] | None:
         authorizer = self._authorizer
         if authorizer is None:
             return None

@@ -29,7 +29,7 @@ class ConsumerSettings(GroupSettings):
     __slots__ = ("assignors",)
     PROTOCOL = "consumer"
 
-    def _read_assignors(self, config: "BrokerConfig") -> None:
+    def _read_assignors(self, config: BrokerConfig) -> None:
         self.assignors = configured_assignors(config.group_consumer_assignors)
 
     @property

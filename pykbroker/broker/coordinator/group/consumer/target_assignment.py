@@ -37,7 +37,7 @@ def assignor_input(group: ConsumerGroup, members: Iterable[ConsumerMember]) -> l
     ]
 
 
-def is_large(assignor_inputs: Iterable[AssignorInput], topics: "TopicsImage") -> bool:
+def is_large(assignor_inputs: Iterable[AssignorInput], topics: TopicsImage) -> bool:
     """Returns whether computing the assignment would take more than a few milliseconds."""
     count = 0
     known: set[frozenset[str]] = set()
@@ -52,7 +52,7 @@ def is_large(assignor_inputs: Iterable[AssignorInput], topics: "TopicsImage") ->
 
 
 def new_targets(
-    assignor_inputs: Iterable[AssignorInput], assignor: Assignor, topics: "TopicsImage"
+    assignor_inputs: Iterable[AssignorInput], assignor: Assignor, topics: TopicsImage
 ) -> dict[str, Partitions]:
     """Returns each member's new target assignment. Reads only immutable data, so it can run in a thread."""
     sizes: dict[Uuid, int] = {}
@@ -78,7 +78,7 @@ def changed(
     ]
 
 
-def topic_ids(names: frozenset[str], topics: "TopicsImage") -> frozenset[Uuid]:
+def topic_ids(names: frozenset[str], topics: TopicsImage) -> frozenset[Uuid]:
     """Returns the ids of the named topics that exist."""
     by_name = topics.by_name
     return frozenset([by_name[name].id for name in topics.existing(names)])

@@ -37,11 +37,11 @@ class Targets:
 
     def __init__(
         self,
-        settings: "ConsumerSettings",
-        clock: "Clock",
-        timers: "Timers",
-        groups: "Groups",
-        image: "Callable[[], MetadataImage]",
+        settings: ConsumerSettings,
+        clock: Clock,
+        timers: Timers,
+        groups: Groups,
+        image: Callable[[], MetadataImage],
     ) -> None:
         self._settings = settings
         self._clock = clock
@@ -106,6 +106,6 @@ class Targets:
 
 
 def _compute(
-    assignor_inputs: list[AssignorInput], assignor: Assignor, topics: "TopicsImage"
+    assignor_inputs: list[AssignorInput], assignor: Assignor, topics: TopicsImage
 ) -> list[tuple[ConsumerMember, Partitions]]:
     return changed(assignor_inputs, new_targets(assignor_inputs, assignor, topics))

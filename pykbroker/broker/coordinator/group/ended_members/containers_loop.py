@@ -53,7 +53,7 @@ def is_query_due(since_close: float, since_query: float) -> bool:
 
 
 class Containers(Evidence):
-    def __init__(self, broker: "Services", changed: Callable[[], None]) -> None:
+    def __init__(self, broker: Services, changed: Callable[[], None]) -> None:
         super().__init__(broker, changed)
         self._containers = WeakKeyDictionary[Connection, Container]()  # has no entry while the container is unknown
         self._latest = WeakValueDictionary[str, Connection]()  # by the container's name

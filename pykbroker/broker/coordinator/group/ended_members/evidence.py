@@ -14,7 +14,7 @@ class Connection:
 
     __slots__ = ("__weakref__", "ctx", "is_open")
 
-    def __init__(self, ctx: "RequestContext") -> None:
+    def __init__(self, ctx: RequestContext) -> None:
         self.ctx = ctx
         self.is_open = True
 
@@ -42,7 +42,7 @@ class Evidence:
     It keeps its notes on connections and members in weak dictionaries, and calls `changed` if a verdict may be new.
     """
 
-    def __init__(self, broker: "Services", changed: Callable[[], None]) -> None:
+    def __init__(self, broker: Services, changed: Callable[[], None]) -> None:
         self._broker, self._changed = broker, changed
 
     def opened(self, connection: Connection) -> None:

@@ -37,7 +37,7 @@ DISCONNECTED_INTERVAL: Final = 0.1  # the limit while a member's connection is c
 class EndedMembers:
     """Watches one broker's group members. Start run() in a nursery."""
 
-    def __init__(self, broker: "Services", groups: "GroupCoordinatorService") -> None:
+    def __init__(self, broker: Services, groups: GroupCoordinatorService) -> None:
         self._broker, self._groups = broker, groups
         self._connections: dict[object, Connection] = {}  # the open ones, by their addresses
         self._members: dict[tuple[str, str], Member] = {}  # by group id and member id
@@ -54,7 +54,7 @@ class EndedMembers:
     def _changed(self) -> None:
         self._has_changed.set()
 
-    def heard(self, ctx: "RequestContext", group_id: str, member_id: str) -> None:
+    def heard(self, ctx: RequestContext, group_id: str, member_id: str) -> None:
         """Notes the connection of a join or a heartbeat. `member_id` is empty if the member has none yet."""
         addresses = ctx.local_host, ctx.local_port, ctx.client_host, ctx.client_port
         if (connection := self._connections.get(addresses)) is None:
@@ -77,7 +77,7 @@ class EndedMembers:
             evidence.moved(member, earlier)
         self._remembered.moved(member)
 
-    def loaded(self, shard: "GroupShard") -> None:
+    def loaded(self, shard: GroupShard) -> None:
         """Checks the members of a loaded shard by their remembered origins, until they reconnect."""
         self._remembered.loaded((group.group_id, member_id) for group in shard.groups for member_id in group.members)
 
@@ -150,6 +150,6 @@ class EndedMembers:
             return None
         return None if group is None else group.members.get(member_id)
 
-    def _expire(self, group_id: str, member_id: str, shard: "GroupShard") -> Outcome[Any]:
+    def _expire(self, group_id: str, member_id: str, shard: GroupShard) -> Outcome[Any]:
         shard.timers.schedule(session_timer(shard.groups.require(group_id), member_id), self._broker.clock.monotonic())
         return Outcome()

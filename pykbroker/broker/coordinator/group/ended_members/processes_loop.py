@@ -33,7 +33,7 @@ _LOOPBACK: Final = ("127.0.0.1", "::1")
 
 
 class LocalProcesses(Evidence):
-    def __init__(self, broker: "Services", changed: Callable[[], None]) -> None:
+    def __init__(self, broker: Services, changed: Callable[[], None]) -> None:
         super().__init__(broker, changed)
         self._holders = WeakKeyDictionary[Connection, set[Holder]]()  # has no entry while the process is unknown
         self._earlier = WeakKeyDictionary[Member, set[Holder]]()  # the holders of a member's earlier connections
@@ -80,7 +80,7 @@ class LocalProcesses(Evidence):
             return set()
         return holders | self._earlier.get(member, set())
 
-    def _is_direct(self, ctx: "RequestContext") -> bool:
+    def _is_direct(self, ctx: RequestContext) -> bool:
         """Returns whether the connection is from this machine to the advertised address, and so not a proxy's."""
         if ctx.client_host not in (ctx.local_host, *_LOOPBACK):
             return False

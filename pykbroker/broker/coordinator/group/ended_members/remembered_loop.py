@@ -31,7 +31,7 @@ class RememberedMembers:
 
     def __init__(
         self,
-        broker: "Services",
+        broker: Services,
         processes: LocalProcesses,
         containers: Containers,
         members: Mapping[MemberKey, Member],

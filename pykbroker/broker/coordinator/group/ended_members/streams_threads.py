@@ -42,9 +42,9 @@ class RestartedThreads(Evidence):
 
     def __init__(
         self,
-        broker: "Services",
+        broker: Services,
         changed: Callable[[], None],
-        processes: "LocalProcesses",
+        processes: LocalProcesses,
         find: Callable[[str, str], object | None],
     ) -> None:
         super().__init__(broker, changed)

@@ -34,7 +34,7 @@ class DelayedAssignments:
 
     __slots__ = ("_clock", "_groups", "_running", "_timer", "_timers")
 
-    def __init__(self, timer: str, clock: "Clock", timers: "Timers", groups: "Groups") -> None:
+    def __init__(self, timer: str, clock: Clock, timers: Timers, groups: Groups) -> None:
         self._timer = timer
         self._clock = clock
         self._timers = timers
@@ -52,7 +52,7 @@ class DelayedAssignments:
 
     def compute(
         self,
-        group: "ModernGroup",
+        group: ModernGroup,
         compute: Callable[[], Any],
         records: Callable[[Any, int], list[CoordinatorRecord]],
         out: Outcome[Any],
@@ -61,7 +61,7 @@ class DelayedAssignments:
         out.computation = Computation(compute, partial(self._store, group, group.epochs.group, records))
 
     def _store(
-        self, group: "ModernGroup", epoch: int, records: Callable[[Any, int], list[CoordinatorRecord]], targets: Any
+        self, group: ModernGroup, epoch: int, records: Callable[[Any, int], list[CoordinatorRecord]], targets: Any
     ) -> Outcome[None]:
         """Stores a computed assignment. A failed or outdated one is dropped, and the next heartbeat retries."""
         out: Outcome[None] = Outcome()

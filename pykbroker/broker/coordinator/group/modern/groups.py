@@ -45,15 +45,15 @@ class ModernGroups:
 
     def __init__(
         self,
-        config: "BrokerConfig",
-        current: "Callable[[], BrokerConfig] | None",
-        clock: "Clock",
-        timers: "Timers",
-        timeline: "Timeline",
-        groups: "Groups",
-        image: "Callable[[], MetadataImage]",
-        classic: "ClassicGroups",
-        authorizer: "StandardAuthorizer | None" = None,
+        config: BrokerConfig,
+        current: Callable[[], BrokerConfig] | None,
+        clock: Clock,
+        timers: Timers,
+        timeline: Timeline,
+        groups: Groups,
+        image: Callable[[], MetadataImage],
+        classic: ClassicGroups,
+        authorizer: StandardAuthorizer | None = None,
     ) -> None:
         """`config` is the broker's startup config. `current` returns it with dynamic configs applied."""
         self._config = config
@@ -72,18 +72,18 @@ class ModernGroups:
         self._replays: dict[str, GroupReplay[Any]] = {}
 
     @property
-    def consumers(self) -> "ConsumerGroups":
+    def consumers(self) -> ConsumerGroups:
         return self._consumers or self._load_consumers()
 
     @property
-    def shares(self) -> "ShareGroups":
+    def shares(self) -> ShareGroups:
         return self._shares or self._load_shares()
 
     @property
-    def streams(self) -> "StreamsGroups":
+    def streams(self) -> StreamsGroups:
         return self._streams or self._load_streams()
 
-    def _load_consumers(self) -> "ConsumerGroups":
+    def _load_consumers(self) -> ConsumerGroups:
         from pykbroker.broker.coordinator.group.consumer.classic_members import ClassicSide
         from pykbroker.broker.coordinator.group.consumer.heartbeat import ConsumerGroups
         from pykbroker.broker.coordinator.group.consumer.migration import Migration
@@ -99,7 +99,7 @@ class ModernGroups:
         self._replays[CONSUMER_REPLAY.prefix] = CONSUMER_REPLAY
         return consumers
 
-    def _load_shares(self) -> "ShareGroups":
+    def _load_shares(self) -> ShareGroups:
         from pykbroker.broker.coordinator.group.share.heartbeat import ShareGroups
         from pykbroker.broker.coordinator.group.share.replay import share_replay
         from pykbroker.broker.coordinator.group.share.settings import ShareSettings
@@ -110,7 +110,7 @@ class ModernGroups:
         self._replays[replay.prefix] = replay
         return shares
 
-    def _load_streams(self) -> "StreamsGroups":
+    def _load_streams(self) -> StreamsGroups:
         from pykbroker.broker.coordinator.group.streams.heartbeat import StreamsGroups
         from pykbroker.broker.coordinator.group.streams.replay import STREAMS_REPLAY
         from pykbroker.broker.coordinator.group.streams.settings import StreamsSettings
@@ -128,7 +128,7 @@ class ModernGroups:
         if replay is not None:
             replay.replay(self._groups, self._timeline, record)
 
-    def _replay_of(self, name: str) -> "GroupReplay[Any] | None":
+    def _replay_of(self, name: str) -> GroupReplay[Any] | None:
         for prefix, replay in self._replays.items():
             if name.startswith(prefix):
                 return replay
@@ -162,6 +162,6 @@ class ModernGroups:
                 return True
         return False
 
-    def topics_deleted(self, topic_ids: "Iterable[Uuid]") -> list[CoordinatorRecord]:
+    def topics_deleted(self, topic_ids: Iterable[Uuid]) -> list[CoordinatorRecord]:
         """Returns the records that remove deleted topics from share groups."""
         return [] if self._shares is None else self._shares.initialization.topics_deleted(topic_ids)

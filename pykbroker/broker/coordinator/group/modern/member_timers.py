@@ -17,7 +17,7 @@ class ModernTimers:
     REBALANCE: ClassVar[str]
     OTHERS: ClassVar[tuple[str, ...]] = ()
 
-    def __init__(self, clock: "Clock", timers: "Timers") -> None:
+    def __init__(self, clock: Clock, timers: Timers) -> None:
         self._clock = clock
         self._timers = timers
         self._rebalance_epochs: dict[tuple[str, str], int] = {}
@@ -34,7 +34,7 @@ class ModernTimers:
         """Returns the member epoch in which an expired rebalance timer was set, and forgets that epoch."""
         return self._rebalance_epochs.pop((group_id, member_id), None)
 
-    def _set_rebalance(self, group_id: str, member: "ConsumerMember | StreamsMember", *, is_revoking: bool) -> None:
+    def _set_rebalance(self, group_id: str, member: ConsumerMember | StreamsMember, *, is_revoking: bool) -> None:
         key = (self.REBALANCE, group_id, member.member_id)
         if is_revoking:
             self._rebalance_epochs[key[1:]] = member.epoch

@@ -23,7 +23,7 @@ class MetadataHasher:
 
     __slots__ = ("_groups", "_image", "_known", "_latest")
 
-    def __init__(self, image: "Callable[[], MetadataImage]") -> None:
+    def __init__(self, image: Callable[[], MetadataImage]) -> None:
         self._image = image
         self._known: dict[str, tuple[TopicImage, int]] = {}
         self._groups: dict[frozenset[str], tuple[TopicsImage, int]] = {}
@@ -45,13 +45,13 @@ class MetadataHasher:
         self._groups[names] = image.topics, value
         return value
 
-    def _hash(self, image: "MetadataImage", topics: frozenset[str]) -> int:
+    def _hash(self, image: MetadataImage, topics: frozenset[str]) -> int:
         """Returns the combined hash of `topics`, which must all exist."""
         if not topics:
             return 0
         return xxh3_64(b"".join(int64(self._topic_hash(image, name)) for name in sorted(topics)))
 
-    def _topic_hash(self, image: "MetadataImage", name: str) -> int:
+    def _topic_hash(self, image: MetadataImage, name: str) -> int:
         topic = image.topics.by_name[name]
         known = self._known.get(name)
         if known is not None and known[0] is topic:
@@ -63,7 +63,7 @@ class MetadataHasher:
         return value
 
 
-def topic_hash(image: "MetadataImage", topic: "TopicImage") -> int:
+def topic_hash(image: MetadataImage, topic: TopicImage) -> int:
     """Returns the XXH3 hash of one topic, with the same input bytes as in Kafka."""
     data = bytearray(_MAGIC)
     data += int64(int.from_bytes(topic.id[:8], "big", signed=True))
@@ -76,7 +76,7 @@ def topic_hash(image: "MetadataImage", topic: "TopicImage") -> int:
     return xxh3_64(bytes(data))
 
 
-def _racks(image: "MetadataImage", topic: "TopicImage", index: int) -> list[str]:
+def _racks(image: MetadataImage, topic: TopicImage, index: int) -> list[str]:
     partition = topic.partitions.get(index)
     replicas = partition.replicas if partition is not None else ()
     racks = (image.brokers[replica].rack for replica in replicas if replica in image.brokers)

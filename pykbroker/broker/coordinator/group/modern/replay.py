@@ -45,7 +45,7 @@ class GroupReplay[G: "ConsumerGroup | ShareGroup | StreamsGroup"]:
     def concerns(self, record: CoordinatorRecord) -> bool:
         return type(record.key).__name__.startswith(self.prefix)
 
-    def replay(self, groups: "Groups", timeline: "Timeline", record: CoordinatorRecord) -> None:
+    def replay(self, groups: Groups, timeline: Timeline, record: CoordinatorRecord) -> None:
         key = cast("Any", record.key)
         group = self._group(groups, timeline, key.group_id, create=record.value is not None)
         if group is None:
@@ -56,7 +56,7 @@ class GroupReplay[G: "ConsumerGroup | ShareGroup | StreamsGroup"]:
         else:
             self._steps[name](group, key, record.value)
 
-    def _group(self, groups: "Groups", timeline: "Timeline", group_id: str, *, create: bool) -> G | None:
+    def _group(self, groups: Groups, timeline: Timeline, group_id: str, *, create: bool) -> G | None:
         existing = groups.get(group_id)
         if isinstance(existing, self._new_group):
             return existing
@@ -69,7 +69,7 @@ class GroupReplay[G: "ConsumerGroup | ShareGroup | StreamsGroup"]:
         groups.put(group)
         return group
 
-    def _may_replace(self, existing: "Group") -> bool:
+    def _may_replace(self, existing: Group) -> bool:
         return self._replaces_simple_groups and isinstance(existing, ClassicGroup) and existing.protocol_type is None
 
 

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 MAX_EVENTS = 100  # for each shard
 
 
-def note_offsets_beyond_end(broker: "Services", shard: "GroupShard") -> Outcome[None]:
+def note_offsets_beyond_end(broker: Services, shard: GroupShard) -> Outcome[None]:
     """Checks a shard that was elected at the broker's start, as soon as it is loaded.
 
     Its offsets are older than this broker's leaderships, so records that have arrived since then cannot hide one.

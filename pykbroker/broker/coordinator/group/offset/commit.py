@@ -83,10 +83,10 @@ class OffsetWriter:
 
     def __init__(
         self,
-        clock: "Clock",
+        clock: Clock,
         groups: Groups,
         table: GroupOffsetTable,
-        rebalancer: "Rebalancer",
+        rebalancer: Rebalancer,
         *,
         is_before_kafka_4: bool,
         value_version: int,
@@ -306,7 +306,7 @@ class OffsetWriter:
                 raise
             raise KafkaError(ErrorCode.ILLEGAL_GENERATION) from error
 
-    def _validate_owner(self, group: "Group", request: TxnOffsetCommitRequest) -> None:
+    def _validate_owner(self, group: Group, request: TxnOffsetCommitRequest) -> None:
         epoch = request.generation_id_or_member_epoch
         if isinstance(group, ConsumerGroup):
             self._validate_consumer(group, request)
@@ -334,7 +334,7 @@ class OffsetWriter:
 
     def _validate_streams(
         self,
-        group: "StreamsGroup",
+        group: StreamsGroup,
         request: Committer | OffsetCommitRequest | TxnOffsetCommitRequest,
         written: Written,
         *,
@@ -367,7 +367,7 @@ class OffsetWriter:
         return out
 
     def _delete_topic(
-        self, group: "Group", topic: OffsetDeleteRequestTopic, out: Outcome[Any]
+        self, group: Group, topic: OffsetDeleteRequestTopic, out: Outcome[Any]
     ) -> OffsetDeleteResponseTopic:
         subscribed = is_subscribed(group, topic.name)
         code = ErrorCode.GROUP_SUBSCRIBED_TO_TOPIC if subscribed else ErrorCode.NONE
@@ -393,7 +393,7 @@ class OffsetWriter:
 
     # -- expiration
 
-    def expire(self, group: "Group", records: list[CoordinatorRecord]) -> bool:
+    def expire(self, group: Group, records: list[CoordinatorRecord]) -> bool:
         """Adds tombstones for the group's expired offsets to `records`. Returns whether no offsets remain."""
         group_id = group.group_id
         offsets = self._table.offsets.of_group(group_id)
@@ -413,7 +413,7 @@ class OffsetWriter:
             note(OffsetsExpired(group_id, frozenset(expired[:MAX_PARTITIONS]), self._retention_ms))
         return nothing_left
 
-    def _is_expired(self, group: "Group", tp: TopicPartition, offset: OffsetAndMetadata, now_ms: int) -> bool:
+    def _is_expired(self, group: Group, tp: TopicPartition, offset: OffsetAndMetadata, now_ms: int) -> bool:
         base = expiration_base(group, offset)
         if base is None or is_subscribed(group, tp.topic) or self._table.is_pending(group.group_id, tp):
             return False
@@ -425,7 +425,7 @@ class OffsetWriter:
         return now_ms - base >= retention_ms
 
 
-def expiration_base(group: "Group", offset: OffsetAndMetadata) -> int | None:
+def expiration_base(group: Group, offset: OffsetAndMetadata) -> int | None:
     """Returns the timestamp from which the offset's retention time counts (OffsetExpirationCondition).
 
     Returns None if the offset cannot expire in the group's current state.
@@ -446,9 +446,9 @@ def _int64(value: int) -> int:
     return (value + 2**63) % 2**64 - 2**63
 
 
-def is_subscribed(group: "Group", topic: str) -> bool:
+def is_subscribed(group: Group, topic: str) -> bool:
     return group.is_subscribed_to(topic)
 
 
-def _not_a_consumer_group(group: "ShareGroup") -> KafkaError:
+def _not_a_consumer_group(group: ShareGroup) -> KafkaError:
     return KafkaError(ErrorCode.GROUP_ID_NOT_FOUND, f"Group {group.group_id} is not a consumer group.")

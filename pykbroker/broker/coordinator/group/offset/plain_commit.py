@@ -53,7 +53,7 @@ class PlainCommit:
             self._entries.append((topic_partition, offset, leader_epoch, ZERO_UUID if is_old else topic.id))
         pack_fields(batch, 0, -1, 0, count - 1, now_ms, now_ms, -1, -1, 0, count)
 
-    def replay(self, shard: "GroupShard", offset: int) -> None:
+    def replay(self, shard: GroupShard, offset: int) -> None:
         group_id, now_ms, put = self._group_id, self._now_ms, shard.offsets.offsets.put
         if shard.groups.get(group_id) is None:
             shard.add_simple_group(group_id)

@@ -17,7 +17,7 @@ _VERSION_WITHOUT_TOPIC_ID: Final = 3
 OFFSET_COMMIT_EXPIRING_VERSION: Final = 1
 
 
-def offset_commit_version(release: "Release | None") -> int:
+def offset_commit_version(release: Release | None) -> int:
     """Returns the value version that a release writes. Monitors such as Burrow skip a version that they do not know."""
     is_old = release is not None and "commits_without_topic_id" in release.behaviours
     return _VERSION_WITHOUT_TOPIC_ID if is_old else OFFSET_COMMIT_VERSION

@@ -22,7 +22,7 @@ def is_member_id_valid(member_id: str) -> bool:
     return 0 < len(member_id.encode("utf-16-be", "surrogatepass")) // 2 <= MAX_MEMBER_ID_LENGTH
 
 
-def check_share_heartbeat(request: "ShareGroupHeartbeatRequest") -> None:
+def check_share_heartbeat(request: ShareGroupHeartbeatRequest) -> None:
     """Validates the request's fields. Raises KafkaError INVALID_REQUEST."""
     if not is_member_id_valid(request.member_id):
         raise KafkaError(ErrorCode.INVALID_REQUEST)  # Kafka sends no message with this error
@@ -35,7 +35,7 @@ def check_share_heartbeat(request: "ShareGroupHeartbeatRequest") -> None:
         invalid("MemberEpoch is invalid.")
 
 
-def check_share_room(group: "ShareGroup", member_id: str, max_size: int) -> None:
+def check_share_room(group: ShareGroup, member_id: str, max_size: int) -> None:
     """Raises KafkaError GROUP_MAX_SIZE_REACHED if the group is full and the member is new."""
     if len(group.members) >= max_size and member_id not in group.members:
         raise KafkaError(
@@ -44,7 +44,7 @@ def check_share_room(group: "ShareGroup", member_id: str, max_size: int) -> None
         )
 
 
-def check_share_epoch(member: "ShareMember", epoch: int) -> None:
+def check_share_epoch(member: ShareMember, epoch: int) -> None:
     """Raises KafkaError FENCED_MEMBER_EPOCH if the member sent a wrong epoch.
 
     The member's previous epoch is allowed, because the response with the new epoch may have been lost.

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from pykbroker.broker.metadata.topics import TopicsImage
 
 
-def described_share(group: ShareGroup, topics: "TopicsImage") -> DescribedGroup:
+def described_share(group: ShareGroup, topics: TopicsImage) -> DescribedGroup:
     epochs = group.committed_epochs
     return DescribedGroup(
         group_id=group.group_id,
@@ -24,7 +24,7 @@ def described_share(group: ShareGroup, topics: "TopicsImage") -> DescribedGroup:
     )
 
 
-def _member(member: ShareMember, topics: "TopicsImage") -> Member:
+def _member(member: ShareMember, topics: TopicsImage) -> Member:
     return Member(
         member_id=member.member_id,
         rack_id=member.rack_id,
@@ -36,7 +36,7 @@ def _member(member: ShareMember, topics: "TopicsImage") -> Member:
     )
 
 
-def _assignment(partitions: Partitions, topics: "TopicsImage") -> Assignment:
+def _assignment(partitions: Partitions, topics: TopicsImage) -> Assignment:
     """Converts `partitions` to the response format, omitting deleted topics."""
     entries = [
         TopicPartitions(topic_id=topic_id, topic_name=topic.name, partitions=sorted(indexes))

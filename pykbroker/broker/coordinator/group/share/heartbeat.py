@@ -59,8 +59,8 @@ NEVER_ASSIGNED: Final = 0
 class ShareHeartbeat(NamedTuple):
     """A heartbeat's result. `initialize` is sent to the persister once the records are committed."""
 
-    response: "ShareGroupHeartbeatResponse"
-    initialize: "InitializeShareGroupStateRequest | None" = None
+    response: ShareGroupHeartbeatResponse
+    initialize: InitializeShareGroupStateRequest | None = None
 
 
 class ShareGroups:
@@ -71,10 +71,10 @@ class ShareGroups:
     def __init__(
         self,
         settings: ShareSettings,
-        clock: "Clock",
-        timers: "Timers",
-        groups: "Groups",
-        image: "Callable[[], MetadataImage]",
+        clock: Clock,
+        timers: Timers,
+        groups: Groups,
+        image: Callable[[], MetadataImage],
     ) -> None:
         self._clock = clock
         self._timers = timers
@@ -90,7 +90,7 @@ class ShareGroups:
     # -- ShareGroupHeartbeat
 
     def heartbeat(
-        self, ctx: "RequestContext", request: "ShareGroupHeartbeatRequest", topics: frozenset[str] | None = None
+        self, ctx: RequestContext, request: ShareGroupHeartbeatRequest, topics: frozenset[str] | None = None
     ) -> Outcome[ShareHeartbeat]:
         """Handles a heartbeat. `topics` is the subscription, if already converted to a set.
 
@@ -115,8 +115,8 @@ class ShareGroups:
         return out
 
     def _response(
-        self, request: "ShareGroupHeartbeatRequest", old: ShareMember, new: ShareMember, interval_ms: int
-    ) -> "ShareGroupHeartbeatResponse":
+        self, request: ShareGroupHeartbeatRequest, old: ShareMember, new: ShareMember, interval_ms: int
+    ) -> ShareGroupHeartbeatResponse:
         """Builds the response. Includes the assignment if it changed, or if the request has a subscription."""
         from pykbroker.protocol.messages.share_group_heartbeat import (
             Assignment,
@@ -197,7 +197,7 @@ class ShareGroups:
 
     # -- leaving
 
-    def _leave(self, request: "ShareGroupHeartbeatRequest") -> Outcome[ShareHeartbeat]:
+    def _leave(self, request: ShareGroupHeartbeatRequest) -> Outcome[ShareHeartbeat]:
         from pykbroker.protocol.messages.share_group_heartbeat import ShareGroupHeartbeatResponse
 
         group = self._groups.require(request.group_id)
@@ -253,7 +253,7 @@ class ShareGroups:
 
 
 def _updated_member(
-    member: ShareMember, ctx: "RequestContext", request: "ShareGroupHeartbeatRequest", topics: frozenset[str] | None
+    member: ShareMember, ctx: RequestContext, request: ShareGroupHeartbeatRequest, topics: frozenset[str] | None
 ) -> ShareMember:
     """Returns the member updated from the request. Fields that the request omits keep their values."""
     names = request.subscribed_topic_names

@@ -32,7 +32,7 @@ class ShareInitialization:
     """Tracks partition initialization for the share groups of one shard."""
 
     def __init__(
-        self, clock: "Clock", groups: "Groups", image: "Callable[[], MetadataImage]", settings: "ShareSettings"
+        self, clock: Clock, groups: Groups, image: Callable[[], MetadataImage], settings: ShareSettings
     ) -> None:
         self._clock = clock
         self._groups = groups
@@ -54,7 +54,7 @@ class ShareInitialization:
 
     def begin(
         self, group: ShareGroup, epoch: int, names: frozenset[str], out: Outcome[Any]
-    ) -> "InitializeShareGroupStateRequest | None":
+    ) -> InitializeShareGroupStateRequest | None:
         """Returns a request to initialize the new partitions of subscribed topics, or None if there are none.
 
         The request's state epoch is the group epoch. Partitions that were added to an initialized topic start at offset
@@ -117,7 +117,7 @@ class ShareInitialization:
 
 def initialize_request(
     group_id: str, epoch: int, offsets: Mapping[Uuid, Mapping[int, int]]
-) -> "InitializeShareGroupStateRequest":
+) -> InitializeShareGroupStateRequest:
     """Builds the request from each partition's start offset. For an offset of -1, share.auto.offset.reset applies."""
     from pykbroker.protocol.messages.initialize_share_group_state import (
         InitializeShareGroupStateRequest,

@@ -24,5 +24,5 @@ class ShareMember(NamedTuple):
     def is_reconciled_to(self, assignment_epoch: int) -> bool:
         return self.state == MemberState.STABLE and self.epoch == assignment_epoch
 
-    def moved_to(self, epoch: int, assigned: Partitions) -> "ShareMember":
+    def moved_to(self, epoch: int, assigned: Partitions) -> ShareMember:
         return self._replace(epoch=epoch, previous_epoch=self.epoch, state=MemberState.STABLE, assigned=assigned)

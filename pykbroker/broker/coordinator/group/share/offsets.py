@@ -43,7 +43,7 @@ class Alteration(NamedTuple):
     """The first step's result for AlterShareGroupOffsets: the response's topics and the request for the persister."""
 
     rows: list[AlterShareGroupOffsetsResponseTopic]
-    request: "InitializeShareGroupStateRequest"
+    request: InitializeShareGroupStateRequest
 
 
 class Deletion(NamedTuple):
@@ -58,9 +58,9 @@ class ShareOffsets:
 
     def __init__(
         self,
-        clock: "Clock",
-        groups: "Groups",
-        image: "Callable[[], MetadataImage]",
+        clock: Clock,
+        groups: Groups,
+        image: Callable[[], MetadataImage],
         initialization: ShareInitialization,
     ) -> None:
         self._clock = clock
@@ -157,7 +157,7 @@ class ShareOffsets:
 
     # -- DeleteGroups
 
-    def begin_delete_groups(self, group_ids: Iterable[str]) -> "Outcome[dict[str, Partitions | int]]":
+    def begin_delete_groups(self, group_ids: Iterable[str]) -> Outcome[dict[str, Partitions | int]]:
         """Returns, for each share group, the partitions that the persister must delete first, or an error code."""
         results: dict[str, Partitions | int] = {}
         out = Outcome(results)
@@ -208,12 +208,12 @@ def _empty_share_group(group: object) -> ShareGroup:
     return group
 
 
-def _is_known(topic: "TopicImage", entry: Any) -> bool:
+def _is_known(topic: TopicImage, entry: Any) -> bool:
     return entry.partition_index in topic.partitions
 
 
 def _alter_entry(
-    topic: AlterShareGroupOffsetsRequestTopic, image: "TopicImage | None"
+    topic: AlterShareGroupOffsetsRequestTopic, image: TopicImage | None
 ) -> AlterShareGroupOffsetsResponseTopic:
     entries = []
     for partition in topic.partitions:
@@ -228,7 +228,7 @@ def _alter_entry(
     return response
 
 
-def _deletable(states: SharePartitionStates, topic: "TopicImage | None") -> frozenset[int] | None:
+def _deletable(states: SharePartitionStates, topic: TopicImage | None) -> frozenset[int] | None:
     """Returns the topic's partitions to delete, or None if there are none.
 
     If an earlier deletion of the topic's state is unfinished, returns all of the topic's partitions.

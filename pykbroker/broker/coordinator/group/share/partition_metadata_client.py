@@ -65,7 +65,7 @@ class LatestOffsets(BrokerQueue[_Entry]):
     def choose(self, entries: list[_Entry]) -> tuple[list[_Entry], list[_Entry]]:
         return entries, []
 
-    def request(self, entries: list[_Entry]) -> "tuple[int, int, Message]":
+    def request(self, entries: list[_Entry]) -> tuple[int, int, Message]:
         topics: dict[str, set[int]] = {}
         for entry in entries:
             topics.setdefault(entry.tp.topic, set()).add(entry.tp.partition)
@@ -78,7 +78,7 @@ class LatestOffsets(BrokerQueue[_Entry]):
         ]
         return ApiKey.LIST_OFFSETS, 1, ListOffsetsRequest(replica_id=CONSUMER, topics=items)
 
-    def answer(self, entries: list[_Entry], response: "Message") -> None:
+    def answer(self, entries: list[_Entry], response: Message) -> None:
         results = {
             (topic.name, item.partition_index): item
             for topic in cast(ListOffsetsResponse, response).topics

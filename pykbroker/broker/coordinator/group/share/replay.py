@@ -26,7 +26,7 @@ def _target_assignment(group: ShareGroup, key: Any, value: Any) -> None:
     group.put_target(key.member_id, None if value is None else target_of(value))
 
 
-def share_replay(clock: "Clock") -> GroupReplay[ShareGroup]:
+def share_replay(clock: Clock) -> GroupReplay[ShareGroup]:
     """Returns the GroupReplay for share groups.
 
     The retry interval of a pending initialization counts from the time at which its record is replayed.

@@ -69,10 +69,10 @@ class ShareGroupService:
 
     def __init__(
         self,
-        groups: "GroupCoordinatorService",
-        persister: "Persister",
-        image: "Callable[[], MetadataImage]",
-        end_offset: "Callable[[TopicPartition], int | Pending[int]]",
+        groups: GroupCoordinatorService,
+        persister: Persister,
+        image: Callable[[], MetadataImage],
+        end_offset: Callable[[TopicPartition], int | Pending[int]],
         soon: Callable[[Callable[[], Awaitable[None]]], None],
     ) -> None:
         self._groups = groups
@@ -81,12 +81,12 @@ class ShareGroupService:
         self._end_offset = end_offset
         self._soon = soon
 
-    async def _write[T](self, group_id: str, operation: "Callable[[GroupShard], Outcome[T]]") -> T:
+    async def _write[T](self, group_id: str, operation: Callable[[GroupShard], Outcome[T]]) -> T:
         """Runs an operation on the group's shard. Raises KafkaError, mapped for clients."""
         return await _await_write(self._groups.runtime.write(self._groups.partition_for(group_id), operation))
 
     async def _change[T](
-        self, group_ids: Sequence[str], operation: "Callable[[GroupShard], Outcome[T]]", entry_count: int
+        self, group_ids: Sequence[str], operation: Callable[[GroupShard], Outcome[T]], entry_count: int
     ) -> T | None:
         """Runs an operation that rewrites the groups' partition state, in a thread if that state is large.
 
@@ -101,8 +101,8 @@ class ShareGroupService:
     # -- membership
 
     async def heartbeat(
-        self, ctx: "RequestContext", request: "ShareGroupHeartbeatRequest"
-    ) -> "ShareGroupHeartbeatResponse":
+        self, ctx: RequestContext, request: ShareGroupHeartbeatRequest
+    ) -> ShareGroupHeartbeatResponse:
         """Handles ShareGroupHeartbeat. Raises KafkaError."""
         check_share_heartbeat(request)
         names = request.subscribed_topic_names or ()
@@ -113,7 +113,7 @@ class ShareGroupService:
             self._soon(partial(self._initialize_quietly, response.initialize))
         return response.response
 
-    async def describe(self, group_ids: Iterable[str]) -> "list[DescribedGroup]":
+    async def describe(self, group_ids: Iterable[str]) -> list[DescribedGroup]:
         """Describes share groups, in request order."""
         from pykbroker.protocol.messages.share_group_describe import DescribedGroup
 
@@ -126,14 +126,14 @@ class ShareGroupService:
 
     # -- initialization of partitions
 
-    async def _initialize_quietly(self, request: "InitializeShareGroupStateRequest") -> None:
+    async def _initialize_quietly(self, request: InitializeShareGroupStateRequest) -> None:
         try:
             await self.initialize(request)
         except KafkaError as error:
             # A heartbeat retries the initialization after group.share.initialize.retry.interval.ms.
             logger.warning("Partitions of share group %s can't be initialized now: %s", request.group_id, error)
 
-    async def initialize(self, request: "InitializeShareGroupStateRequest") -> None:
+    async def initialize(self, request: InitializeShareGroupStateRequest) -> None:
         """Initializes partitions in the persister. Raises KafkaError if the result cannot be recorded."""
         group_id = request.group_id
         failed = await self._request_initialization(request)
@@ -147,7 +147,7 @@ class ShareGroupService:
             len(request.topics),
         )
 
-    async def _complete(self, request: "InitializeShareGroupStateRequest") -> None:
+    async def _complete(self, request: InitializeShareGroupStateRequest) -> None:
         """Records that the persister has initialized the request's partitions."""
         group_id = request.group_id
         await self._change(
@@ -157,7 +157,7 @@ class ShareGroupService:
         )
 
     async def _request_initialization(
-        self, request: "InitializeShareGroupStateRequest"
+        self, request: InitializeShareGroupStateRequest
     ) -> dict[tuple[Any, int], tuple[int, str | None]]:
         """Sends the request to the persister. Returns (topic id, partition) → (code, message) for failures."""
         response = await self._persister.initialize_state(request)
@@ -171,8 +171,8 @@ class ShareGroupService:
     # -- offsets
 
     async def alter_offsets(
-        self, request: "AlterShareGroupOffsetsRequest"
-    ) -> "list[AlterShareGroupOffsetsResponseTopic]":
+        self, request: AlterShareGroupOffsetsRequest
+    ) -> list[AlterShareGroupOffsetsResponseTopic]:
         """Handles AlterShareGroupOffsets. Raises KafkaError for top-level errors."""
         group_id = request.group_id
         if not group_id:
@@ -194,8 +194,8 @@ class ShareGroupService:
         return alteration.rows
 
     async def delete_offsets(
-        self, request: "DeleteShareGroupOffsetsRequest"
-    ) -> "list[DeleteShareGroupOffsetsResponseTopic]":
+        self, request: DeleteShareGroupOffsetsRequest
+    ) -> list[DeleteShareGroupOffsetsResponseTopic]:
         """Handles DeleteShareGroupOffsets. Raises KafkaError for top-level errors."""
         group_id = request.group_id
         if not group_id.strip():
@@ -219,7 +219,7 @@ class ShareGroupService:
         done = await in_turns(self._deletion_entry(topic_id, ErrorCode.NONE) for topic_id in deleted if plan)
         return [*done, *deletion.refused, *entries]
 
-    def _deletion_entry(self, topic_id: Any, code: int) -> "DeleteShareGroupOffsetsResponseTopic":
+    def _deletion_entry(self, topic_id: Any, code: int) -> DeleteShareGroupOffsetsResponseTopic:
         from pykbroker.protocol.messages.delete_share_group_offsets import DeleteShareGroupOffsetsResponseTopic
 
         topic = self._image().topics.by_id(topic_id)
@@ -230,7 +230,7 @@ class ShareGroupService:
             error_message=message_for(code),
         )
 
-    async def _delete_state(self, group_id: str, partitions: "Partitions") -> dict[Any, int]:
+    async def _delete_state(self, group_id: str, partitions: Partitions) -> dict[Any, int]:
         """Deletes the partitions' state in the persister. Returns an error code for each topic with a failure."""
         from pykbroker.protocol.messages.delete_share_group_state import (
             DeleteShareGroupStateRequest,
@@ -251,8 +251,8 @@ class ShareGroupService:
         }
 
     async def describe_offsets(
-        self, group_id: str, topics: "Iterable[DescribeShareGroupOffsetsRequestTopic] | None"
-    ) -> "list[DescribeShareGroupOffsetsResponseTopic]":
+        self, group_id: str, topics: Iterable[DescribeShareGroupOffsetsRequestTopic] | None
+    ) -> list[DescribeShareGroupOffsetsResponseTopic]:
         """Describes the offsets of `topics`, or of all initialized topics if `topics` is None.
 
         Raises KafkaError for an error that applies to the whole group.
@@ -274,7 +274,7 @@ class ShareGroupService:
 
     async def _read_summary(
         self, group_id: str, wanted: dict[Any, list[int]]
-    ) -> "list[DescribeShareGroupOffsetsResponseTopic]":
+    ) -> list[DescribeShareGroupOffsetsResponseTopic]:
         from pykbroker.protocol.messages.describe_share_group_offsets import DescribeShareGroupOffsetsResponseTopic
         from pykbroker.protocol.messages.read_share_group_state_summary import (
             PartitionData,
@@ -304,8 +304,8 @@ class ShareGroupService:
         return described
 
     async def _end_offsets(
-        self, names: Mapping[Any, str], results: "Iterable[ReadStateSummaryResult]"
-    ) -> "dict[tuple[Any, int], int | Pending[int] | KafkaError]":
+        self, names: Mapping[Any, str], results: Iterable[ReadStateSummaryResult]
+    ) -> dict[tuple[Any, int], int | Pending[int] | KafkaError]:
         """Starts concurrent end offset lookups for the partitions whose lag can be computed."""
         end_offsets: dict[tuple[Any, int], int | Pending[int] | KafkaError] = {}
         count = 0
@@ -330,7 +330,7 @@ class ShareGroupService:
 
     # -- deleting groups
 
-    async def delete_groups(self, ctx: "RequestContext", group_ids: Iterable[str]) -> "list[DeletableGroupResult]":
+    async def delete_groups(self, ctx: RequestContext, group_ids: Iterable[str]) -> list[DeletableGroupResult]:
         """Deletes groups of any type, after deleting any share state. `group_ids` must be distinct."""
         from pykbroker.protocol.messages.delete_groups import DeletableGroupResult
 
@@ -389,13 +389,13 @@ def _in_slices(lists: Iterable[list[str]]) -> Iterator[list[str]]:
             yield ids[start : start + SLICE]
 
 
-def _count(topics: "Iterable[_Topic]") -> int:
+def _count(topics: Iterable[_Topic]) -> int:
     """Counts topics and partitions. Stops counting once the number is large enough to need a thread."""
     return up_to_many(len(topic.partitions) + 1 for topic in topics)
 
 
 def _set_partition_errors(
-    topics: "Iterable[AlterShareGroupOffsetsResponseTopic]", failed: dict[tuple[Any, int], tuple[int, str | None]]
+    topics: Iterable[AlterShareGroupOffsetsResponseTopic], failed: dict[tuple[Any, int], tuple[int, str | None]]
 ) -> None:
     for topic in topics:
         for partition in topic.partitions:
@@ -403,15 +403,15 @@ def _set_partition_errors(
                 partition.error_code, partition.error_message = failed[topic.topic_id, partition.partition_index]
 
 
-def _partitions(request: "InitializeShareGroupStateRequest") -> "Partitions":
+def _partitions(request: InitializeShareGroupStateRequest) -> Partitions:
     return {
         topic.topic_id: frozenset(partition.partition for partition in topic.partitions) for topic in request.topics
     }
 
 
 async def _partition_entry(
-    entry: "PartitionResult", end: "int | Pending[int] | KafkaError | None"
-) -> "DescribeShareGroupOffsetsResponsePartition":
+    entry: PartitionResult, end: int | Pending[int] | KafkaError | None
+) -> DescribeShareGroupOffsetsResponsePartition:
     """Builds a partition's response entry. A persister error becomes an unknown offset, as in OffsetFetch."""
     from pykbroker.protocol.messages.describe_share_group_offsets import DescribeShareGroupOffsetsResponsePartition
 
@@ -435,7 +435,7 @@ async def _partition_entry(
     return partition_result
 
 
-def _unknown_topic(name: str, partitions: Iterable[int]) -> "DescribeShareGroupOffsetsResponseTopic":
+def _unknown_topic(name: str, partitions: Iterable[int]) -> DescribeShareGroupOffsetsResponseTopic:
     from pykbroker.protocol.messages.describe_share_group_offsets import (
         DescribeShareGroupOffsetsResponsePartition,
         DescribeShareGroupOffsetsResponseTopic,

@@ -18,7 +18,7 @@ class ShareSettings(GroupSettings):
     __slots__ = ()
     PROTOCOL = "share"
 
-    def _read_assignors(self, config: "BrokerConfig") -> None:
+    def _read_assignors(self, config: BrokerConfig) -> None:
         for name in config.group_share_assignors:
             if name not in SHARE_ASSIGNORS:
                 logger.warning("group.share.assignors: ignoring unsupported assignor %s", name)

@@ -41,21 +41,21 @@ class SharePartitionStates(NamedTuple):
     initialized: TopicStates = _NONE
     deleting: frozenset[Uuid] = frozenset()
 
-    def begin(self, topics: TopicStates) -> "SharePartitionStates":
+    def begin(self, topics: TopicStates) -> SharePartitionStates:
         """Returns the states with `topics` marked as initializing, which cancels their pending deletion."""
         initializing = merge(self.initializing, topics)
         return SharePartitionStates(initializing, self.initialized, self.deleting - initializing.keys())
 
-    def complete(self, topics: TopicStates) -> "SharePartitionStates":
+    def complete(self, topics: TopicStates) -> SharePartitionStates:
         """Returns the states with `topics` moved from initializing to initialized."""
         done = {topic_id: state.partitions for topic_id, state in topics.items()}
         return SharePartitionStates(without(self.initializing, done), merge(self.initialized, topics), self.deleting)
 
-    def give_up(self, topics: Partitions) -> "SharePartitionStates":
+    def give_up(self, topics: Partitions) -> SharePartitionStates:
         """Returns the states with `topics` no longer initializing, so that the next heartbeat retries them."""
         return self._replace(initializing=without(self.initializing, topics))
 
-    def forget(self, topic_ids: Set[Uuid]) -> "SharePartitionStates":
+    def forget(self, topic_ids: Set[Uuid]) -> SharePartitionStates:
         """Returns the states without the deleted topics."""
         return SharePartitionStates(
             {key: state for key, state in self.initializing.items() if key not in topic_ids},
@@ -64,7 +64,7 @@ class SharePartitionStates(NamedTuple):
         )
 
     def uninitialized(
-        self, names: frozenset[str], topics: "TopicsImage", now_ms: int, retry_ms: int
+        self, names: frozenset[str], topics: TopicsImage, now_ms: int, retry_ms: int
     ) -> dict[Uuid, TopicState]:
         """Returns the partitions to initialize, including those whose last attempt is older than `retry_ms`."""
         recent = {key: state for key, state in self.initializing.items() if age_ms(state.since, now_ms) < retry_ms}
@@ -103,10 +103,10 @@ def without(states: TopicStates, gone: Partitions) -> dict[Uuid, TopicState]:
     return left
 
 
-def topic_states(partitions: Partitions, topics: "TopicsImage", now_ms: int) -> dict[Uuid, TopicState]:
+def topic_states(partitions: Partitions, topics: TopicsImage, now_ms: int) -> dict[Uuid, TopicState]:
     return {key: TopicState(topic_name(key, topics), frozenset(entries), now_ms) for key, entries in partitions.items()}
 
 
-def topic_name(topic_id: Uuid, topics: "TopicsImage") -> str:
+def topic_name(topic_id: Uuid, topics: TopicsImage) -> str:
     topic = topics.by_id(topic_id)
     return topic.name if topic is not None else UNKNOWN_NAME

@@ -48,7 +48,7 @@ def is_large(inputs: ShareAssignorInput) -> bool:
     return False
 
 
-def new_targets(inputs: ShareAssignorInput, topics: "TopicsImage") -> dict[str, Partitions]:
+def new_targets(inputs: ShareAssignorInput, topics: TopicsImage) -> dict[str, Partitions]:
     """Returns each member's new target assignment. Reads only immutable data, so it can run in a thread."""
     is_homogeneous = len({member.topics for member in inputs.members.values()}) == 1
     assignment = assign_simple(_spec(inputs, topics), inputs.initialized, alike=is_homogeneous)
@@ -60,7 +60,7 @@ def changed(inputs: ShareAssignorInput, targets: Mapping[str, Partitions]) -> di
     return {member_id: target for member_id, target in targets.items() if inputs.targets.get(member_id) != target}
 
 
-def _spec(inputs: ShareAssignorInput, topics: "TopicsImage") -> GroupSpec:
+def _spec(inputs: ShareAssignorInput, topics: TopicsImage) -> GroupSpec:
     members = inputs.members
     ordered = java_order(members, string_hash, grown_table(len(members)))
     ids: dict[frozenset[str], frozenset[Uuid]] = {}

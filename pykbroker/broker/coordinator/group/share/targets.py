@@ -36,11 +36,11 @@ class ShareTargets:
 
     def __init__(
         self,
-        settings: "ShareSettings",
-        clock: "Clock",
-        timers: "Timers",
-        groups: "Groups",
-        image: "Callable[[], MetadataImage]",
+        settings: ShareSettings,
+        clock: Clock,
+        timers: Timers,
+        groups: Groups,
+        image: Callable[[], MetadataImage],
     ) -> None:
         self._settings = settings
         self._clock = clock
@@ -86,5 +86,5 @@ class ShareTargets:
         return [*records, target_epoch_record(group.group_id, epoch, self._clock.wall_ms())]
 
 
-def _compute(inputs: ShareAssignorInput, topics: "TopicsImage") -> dict[str, Partitions]:
+def _compute(inputs: ShareAssignorInput, topics: TopicsImage) -> dict[str, Partitions]:
     return changed(inputs, new_targets(inputs, topics))

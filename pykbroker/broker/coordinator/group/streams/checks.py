@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 FIRST_COMMIT_VERSION_WITH_EPOCHS: Final = 9
 
 
-def check_heartbeat(request: "StreamsGroupHeartbeatRequest") -> None:
+def check_heartbeat(request: StreamsGroupHeartbeatRequest) -> None:
     """Validates the request's fields. Raises KafkaError INVALID_REQUEST, STREAMS_INVALID_TOPOLOGY."""
     _check_features(request)
     not_empty(request.member_id, "MemberId")
@@ -41,7 +41,7 @@ def check_heartbeat(request: "StreamsGroupHeartbeatRequest") -> None:
         invalid("Topology can only be provided when (re-)joining.")
 
 
-def _check_features(request: "StreamsGroupHeartbeatRequest") -> None:
+def _check_features(request: StreamsGroupHeartbeatRequest) -> None:
     """Rejects features of KIP-1071 that Kafka 4.4 does not support yet."""
     if request.topology is not None and any(
         subtopology.source_topic_regex for subtopology in request.topology.subtopologies
@@ -49,7 +49,7 @@ def _check_features(request: "StreamsGroupHeartbeatRequest") -> None:
         invalid("Regular expressions for source topics are not supported yet.")
 
 
-def _check_join(request: "StreamsGroupHeartbeatRequest") -> None:
+def _check_join(request: StreamsGroupHeartbeatRequest) -> None:
     if request.rebalance_timeout_ms == -1:
         invalid("RebalanceTimeoutMs must be provided in first request.")
     for name, entries in (
@@ -64,7 +64,7 @@ def _check_join(request: "StreamsGroupHeartbeatRequest") -> None:
     _check_changelogs(request.topology)
 
 
-def _check_changelogs(topology: "Topology") -> None:
+def _check_changelogs(topology: Topology) -> None:
     for subtopology in topology.subtopologies:
         for topic in subtopology.state_changelog_topics:
             if topic.partitions:
@@ -75,7 +75,7 @@ def _check_changelogs(topology: "Topology") -> None:
                 )
 
 
-def check_room(group: StreamsGroup, request: "StreamsGroupHeartbeatRequest", max_size: int) -> None:
+def check_room(group: StreamsGroup, request: StreamsGroupHeartbeatRequest, max_size: int) -> None:
     """Raises KafkaError GROUP_MAX_SIZE_REACHED if the group is full.
 
     Existing members and returning static members are always accepted.
@@ -88,7 +88,7 @@ def check_room(group: StreamsGroup, request: "StreamsGroupHeartbeatRequest", max
         )
 
 
-def check_epoch(member: StreamsMember, request: "StreamsGroupHeartbeatRequest") -> None:
+def check_epoch(member: StreamsMember, request: StreamsGroupHeartbeatRequest) -> None:
     """Raises KafkaError FENCED_MEMBER_EPOCH if the member sent a wrong epoch.
 
     The member's previous epoch is allowed, because the response with the new epoch may have been lost.
@@ -106,7 +106,7 @@ def check_epoch(member: StreamsMember, request: "StreamsGroupHeartbeatRequest") 
     )
 
 
-def _has_all(member: StreamsMember, request: "StreamsGroupHeartbeatRequest") -> bool:
+def _has_all(member: StreamsMember, request: StreamsGroupHeartbeatRequest) -> bool:
     active: TaskSet = {key: frozenset(entries) for key, entries in member.held.active.items()}
     return (
         _contained(request.active_tasks, active)
@@ -115,7 +115,7 @@ def _has_all(member: StreamsMember, request: "StreamsGroupHeartbeatRequest") -> 
     )
 
 
-def _contained(entries: "Iterable[TaskEntry] | None", tasks: "TaskSet") -> bool:
+def _contained(entries: Iterable[TaskEntry] | None, tasks: TaskSet) -> bool:
     if entries is None:
         return False
     return all(
@@ -123,7 +123,7 @@ def _contained(entries: "Iterable[TaskEntry] | None", tasks: "TaskSet") -> bool:
     )
 
 
-def check_tasks(topology: ConfiguredTopology, request: "StreamsGroupHeartbeatRequest") -> None:
+def check_tasks(topology: ConfiguredTopology, request: StreamsGroupHeartbeatRequest) -> None:
     """Raises KafkaError INVALID_REQUEST if the member reports a task that is not in the topology."""
     subtopologies = topology.subtopologies or {}
     for entries in (request.active_tasks, request.standby_tasks, request.warmup_tasks):

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 def endpoint_partitions(
-    group: StreamsGroup, updated: StreamsMember, topology: ConfiguredTopology, topics: "TopicsImage"
+    group: StreamsGroup, updated: StreamsMember, topology: ConfiguredTopology, topics: TopicsImage
 ) -> list[EndpointToPartitions]:
     """Returns the partitions that each member with an endpoint serves. The member `updated` comes last.
 
@@ -32,7 +32,7 @@ def endpoint_partitions(
     ]
 
 
-def _endpoint_entry(member: StreamsMember, topology: ConfiguredTopology, topics: "TopicsImage") -> EndpointToPartitions:
+def _endpoint_entry(member: StreamsMember, topology: ConfiguredTopology, topics: TopicsImage) -> EndpointToPartitions:
     endpoint = member.user_endpoint
     assert endpoint is not None
     address = Endpoint(host=endpoint.host, port=endpoint.port)
@@ -51,7 +51,7 @@ def _endpoint_entry(member: StreamsMember, topology: ConfiguredTopology, topics:
 
 
 def _partitions(
-    tasks: Mapping[str, Iterable[int]], subtopologies: Mapping[str, ConfiguredSubtopology], topics: "TopicsImage"
+    tasks: Mapping[str, Iterable[int]], subtopologies: Mapping[str, ConfiguredSubtopology], topics: TopicsImage
 ) -> list[TopicPartition]:
     entries = []
     for key in in_heartbeat_order(tasks):

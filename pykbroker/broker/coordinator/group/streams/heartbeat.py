@@ -73,7 +73,7 @@ class HeartbeatResult(NamedTuple):
     A failed creation is reported for `retry_ms`, which is two configured heartbeat intervals, and then retried.
     """
 
-    response: "StreamsGroupHeartbeatResponse"
+    response: StreamsGroupHeartbeatResponse
     to_create: Mapping[str, ConfiguredInternalTopic]
     retry_ms: int = 0
 
@@ -86,10 +86,10 @@ class StreamsGroups:
     def __init__(
         self,
         settings: StreamsSettings,
-        clock: "Clock",
-        timers: "Timers",
-        groups: "Groups",
-        image: "Callable[[], MetadataImage]",
+        clock: Clock,
+        timers: Timers,
+        groups: Groups,
+        image: Callable[[], MetadataImage],
     ) -> None:
         self._clock = clock
         self._groups = groups
@@ -102,7 +102,7 @@ class StreamsGroups:
 
     # -- StreamsGroupHeartbeat
 
-    def configured(self, group_id: str, requested: "HeartbeatTopology") -> Configured:
+    def configured(self, group_id: str, requested: HeartbeatTopology) -> Configured:
         """Resolves a request's topology against the current topics. May run in a thread. Raises KafkaError."""
         topology = topology_from(requested)
         group = self._groups.get(group_id)
@@ -112,7 +112,7 @@ class StreamsGroups:
         return self._with_topics(topology)
 
     def heartbeat(
-        self, ctx: "RequestContext", request: "StreamsGroupHeartbeatRequest", prechecked: Configured | None = None
+        self, ctx: RequestContext, request: StreamsGroupHeartbeatRequest, prechecked: Configured | None = None
     ) -> Outcome[HeartbeatResult]:
         """Handles a validated heartbeat. Raises KafkaError.
 
@@ -159,7 +159,7 @@ class StreamsGroups:
         out.response = HeartbeatResult(response, configured.result.to_create, retry_ms)
         return out
 
-    def _group(self, request: "StreamsGroupHeartbeatRequest", out: Outcome[Any]) -> StreamsGroup:
+    def _group(self, request: StreamsGroupHeartbeatRequest, out: Outcome[Any]) -> StreamsGroup:
         """Returns the streams group. A new group is added to the shard only when its records are replayed.
 
         Raises KafkaError GROUP_ID_NOT_FOUND, GROUP_MAX_SIZE_REACHED.
@@ -181,7 +181,7 @@ class StreamsGroups:
 
     # -- the member
 
-    def _member(self, group: StreamsGroup, request: "StreamsGroupHeartbeatRequest", out: Outcome[Any]) -> StreamsMember:
+    def _member(self, group: StreamsGroup, request: StreamsGroupHeartbeatRequest, out: Outcome[Any]) -> StreamsMember:
         """Returns the member as it was before this heartbeat, or a new one if it is joining. Raises KafkaError."""
         member_id, instance_id = request.member_id, request.instance_id
         if request.member_epoch == 0:
@@ -213,7 +213,7 @@ class StreamsGroups:
     def _topology(
         self,
         group: StreamsGroup,
-        request: "StreamsGroupHeartbeatRequest",
+        request: StreamsGroupHeartbeatRequest,
         configured: Configured | None,
         out: Outcome[Any],
     ) -> Topology:
@@ -297,7 +297,7 @@ class StreamsGroups:
 
     # -- leaving
 
-    def _leave(self, request: "StreamsGroupHeartbeatRequest") -> Outcome[HeartbeatResult]:
+    def _leave(self, request: StreamsGroupHeartbeatRequest) -> Outcome[HeartbeatResult]:
         from pykbroker.protocol.messages.streams_group_heartbeat import StreamsGroupHeartbeatResponse
 
         group = self._groups.require(request.group_id)
@@ -377,7 +377,7 @@ class StreamsGroups:
 
 
 def _updated_member(
-    member: StreamsMember, ctx: "RequestContext", request: "StreamsGroupHeartbeatRequest"
+    member: StreamsMember, ctx: RequestContext, request: StreamsGroupHeartbeatRequest
 ) -> StreamsMember:
     """Returns the member updated from the request.
 
@@ -405,7 +405,7 @@ def _updated_member(
     )
 
 
-def _reported_tasks(request: "StreamsGroupHeartbeatRequest") -> Tasks | None:
+def _reported_tasks(request: StreamsGroupHeartbeatRequest) -> Tasks | None:
     """Returns the tasks that the member reports, or None. Raises KafkaError for a duplicate subtopology."""
     kinds = (request.active_tasks, request.standby_tasks, request.warmup_tasks)
     if request.active_tasks is None or request.standby_tasks is None or request.warmup_tasks is None:
@@ -415,7 +415,7 @@ def _reported_tasks(request: "StreamsGroupHeartbeatRequest") -> Tasks | None:
     return Tasks(task_set(request.active_tasks), task_set(request.standby_tasks), task_set(request.warmup_tasks))
 
 
-def _needs_new_assignment(old: StreamsMember, new: StreamsMember, request: "StreamsGroupHeartbeatRequest") -> bool:
+def _needs_new_assignment(old: StreamsMember, new: StreamsMember, request: StreamsGroupHeartbeatRequest) -> bool:
     """Returns whether the member's change requires a new assignment.
 
     A static member's change of address does not require one.
@@ -435,7 +435,7 @@ def _has_other_tasks(group: StreamsGroup, member: StreamsMember) -> bool:
     return member.held.without_epochs() != target and group.state == STABLE
 
 
-def _take_offsets(group: StreamsGroup, request: "StreamsGroupHeartbeatRequest") -> None:
+def _take_offsets(group: StreamsGroup, request: StreamsGroupHeartbeatRequest) -> None:
     """Stores the task offsets that the member reports. Raises KafkaError INVALID_REQUEST."""
     if request.task_offsets is not None or request.task_end_offsets is not None:
         known = group.task_offsets.get(request.member_id) or TaskOffsets()

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 _NAMES_IN_A_LINE: Final = 3
 
 
-def configure_topics(topology: Topology, topics: "TopicsImage") -> ConfiguredTopology:
+def configure_topics(topology: Topology, topics: TopicsImage) -> ConfiguredTopology:
     """Resolves the topology against `topics`. Raises KafkaError STREAMS_INVALID_TOPOLOGY if the topology is invalid."""
     try:
         return _configured(topology, topics)
@@ -33,7 +33,7 @@ def configure_topics(topology: Topology, topics: "TopicsImage") -> ConfiguredTop
         return ConfiguredTopology(topology.epoch, None, {}, (problem.status, problem.message))
 
 
-def _configured(topology: Topology, topics: "TopicsImage") -> ConfiguredTopology:
+def _configured(topology: Topology, topics: TopicsImage) -> ConfiguredTopology:
     entries = _in_order(topology)
     missing = sorted({name for entry in entries for name in entry.source_topics if name not in topics})
     if missing:
@@ -53,7 +53,7 @@ def _configured(topology: Topology, topics: "TopicsImage") -> ConfiguredTopology
 class _Counts:
     """How many partitions a topic has, or will have when it is created."""
 
-    def __init__(self, topics: "TopicsImage") -> None:
+    def __init__(self, topics: TopicsImage) -> None:
         self._topics = topics
         self.decided: dict[str, int] = {}
 
@@ -143,7 +143,7 @@ def _internal(topic: InternalTopic, counts: _Counts) -> ConfiguredInternalTopic:
 
 
 def _missing_internal(
-    entries: Iterable[ConfiguredSubtopology], topology: Topology, topics: "TopicsImage"
+    entries: Iterable[ConfiguredSubtopology], topology: Topology, topics: TopicsImage
 ) -> dict[str, ConfiguredInternalTopic]:
     needed = {topic.name: topic for entry in entries for topic in entry.internal_topics}
     table = grown_table(len(needed))

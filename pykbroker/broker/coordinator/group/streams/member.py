@@ -49,11 +49,11 @@ class StreamsMember(NamedTuple):
     def is_reconciled_to(self, assignment_epoch: int) -> bool:
         return self.state == MemberState.STABLE and self.epoch == assignment_epoch
 
-    def moved_to(self, epoch: int) -> "StreamsMember":
+    def moved_to(self, epoch: int) -> StreamsMember:
         """Returns the member in `epoch`. The current epoch becomes the previous one, even if they are equal."""
         return self._replace(epoch=epoch, previous_epoch=self.epoch)
 
-    def away(self) -> "StreamsMember":
+    def away(self) -> StreamsMember:
         """Returns the static member after a temporary leave. It keeps its tasks until it returns or times out."""
         active = {key: dict.fromkeys(entries, 0) for key, entries in self.held.active.items()}
         return self._replace(epoch=LEAVE_STATIC, held=self.held._replace(active=active), revoking=NOTHING_HELD)

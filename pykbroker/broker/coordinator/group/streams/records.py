@@ -167,7 +167,7 @@ def with_group_epoch(epochs: StreamsEpochs, value: StreamsGroupMetadataValue) ->
     )
 
 
-def topology_value_record(group_id: str, topology: "Topology") -> CoordinatorRecord:
+def topology_value_record(group_id: str, topology: Topology) -> CoordinatorRecord:
     entries = [
         topology_record.Subtopology(
             subtopology_id=subtopology.subtopology_id,
@@ -191,7 +191,7 @@ def topology_value_record(group_id: str, topology: "Topology") -> CoordinatorRec
     return CoordinatorRecord(topology_record.StreamsGroupTopologyKey(group_id=group_id), value)
 
 
-def _topic_entry(topic: "InternalTopic") -> topology_record.TopicInfo:
+def _topic_entry(topic: InternalTopic) -> topology_record.TopicInfo:
     return topology_record.TopicInfo(
         name=topic.name,
         partitions=topic.partitions,

@@ -32,7 +32,7 @@ def heartbeat_response(
     old: StreamsMember,
     new: StreamsMember,
     configured: Configured,
-    settings: "StreamsSettings",
+    settings: StreamsSettings,
 ) -> StreamsGroupHeartbeatResponse:
     """Builds the response. Includes tasks if they changed, and endpoints if the member's copy is outdated.
 

@@ -19,7 +19,7 @@ class StreamsSettings(GroupSettings):
     __slots__ = ("_assignors",)
     PROTOCOL = "streams"
 
-    def _read_assignors(self, config: "BrokerConfig") -> None:
+    def _read_assignors(self, config: BrokerConfig) -> None:
         self._assignors = streams_assignors(config)
         for name in config.group_streams_assignors:
             if name not in STREAMS_ASSIGNORS:

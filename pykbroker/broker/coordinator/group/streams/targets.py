@@ -37,11 +37,11 @@ class StreamsTargets:
 
     def __init__(
         self,
-        settings: "StreamsSettings",
-        clock: "Clock",
-        timers: "Timers",
-        member_timers: "StreamsTimers",
-        groups: "Groups",
+        settings: StreamsSettings,
+        clock: Clock,
+        timers: Timers,
+        member_timers: StreamsTimers,
+        groups: Groups,
     ) -> None:
         self._settings = settings
         self._clock = clock
@@ -56,7 +56,7 @@ class StreamsTargets:
         updated: StreamsMember,
         epochs: tuple[int, int],
         topology: ConfiguredTopology,
-        statuses: "Statuses",
+        statuses: Statuses,
         out: Outcome[Any],
     ) -> tuple[int, Tasks]:
         """Computes a new target assignment if one is due. Returns (assignment epoch, the member's target).

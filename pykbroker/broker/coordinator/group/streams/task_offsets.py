@@ -20,7 +20,7 @@ class TaskOffsets(NamedTuple):
     current: Offsets = NO_OFFSETS
     end: Offsets = NO_OFFSETS
 
-    def updated(self, request: "StreamsGroupHeartbeatRequest") -> "TaskOffsets":
+    def updated(self, request: StreamsGroupHeartbeatRequest) -> TaskOffsets:
         """Applies the request, keeping omitted fields. Raises KafkaError INVALID_REQUEST for a duplicate task."""
         return TaskOffsets(
             self.current if request.task_offsets is None else _by_task(request.task_offsets),
@@ -28,7 +28,7 @@ class TaskOffsets(NamedTuple):
         )
 
 
-def _by_task(entries: "list[TaskOffset]") -> Offsets:
+def _by_task(entries: list[TaskOffset]) -> Offsets:
     offsets: dict[str, dict[int, int]] = {}
     for entry in entries:
         partitions = offsets.setdefault(entry.subtopology_id, {})

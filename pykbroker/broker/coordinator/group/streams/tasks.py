@@ -37,7 +37,7 @@ class Tasks(NamedTuple):
     def is_empty(self) -> bool:
         return not (self.active or self.standby or self.warmup)
 
-    def has_any_of(self, held: "HeldTasks") -> bool:
+    def has_any_of(self, held: HeldTasks) -> bool:
         return (
             any(not entries.isdisjoint(held.active.get(key, {})) for key, entries in self.active.items())
             or any(not entries.isdisjoint(held.standby.get(key, ())) for key, entries in self.standby.items())

@@ -68,7 +68,7 @@ def topology_from(requested: Any) -> Topology:
     return Topology(requested.epoch, entries)
 
 
-def named_topics(topology: "HeartbeatTopology") -> list[str]:
+def named_topics(topology: HeartbeatTopology) -> list[str]:
     """Returns the distinct source, repartition and changelog topics of the topology."""
     names: dict[str, None] = {}
     for subtopology in topology.subtopologies:
@@ -80,7 +80,7 @@ def named_topics(topology: "HeartbeatTopology") -> list[str]:
     return list(names)
 
 
-def sizes(topology: "HeartbeatTopology") -> Iterator[int]:
+def sizes(topology: HeartbeatTopology) -> Iterator[int]:
     """Yields the number of topics, regexes and copartition groups of each subtopology."""
     return (
         len(subtopology.source_topics)

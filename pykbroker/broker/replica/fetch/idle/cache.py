@@ -23,7 +23,7 @@ class TopicEntry:
 
     __slots__ = ("encoded", "entries", "indexes", "key", "topic")
 
-    def __init__(self, key: bytes, topic: "CachedTopic", entries: list[FetchEntry], indexes: set[int]) -> None:
+    def __init__(self, key: bytes, topic: CachedTopic, entries: list[FetchEntry], indexes: set[int]) -> None:
         self.key = key
         self.topic = topic
         self.entries = entries
@@ -36,7 +36,7 @@ class CachedTopic:
 
     __slots__ = ("_cache", "_topic_entries", "_whole", "entries", "key", "name", "stats", "waiters")
 
-    def __init__(self, cache: "CaughtUpCache", form: Format, key: TopicKey, name: str) -> None:
+    def __init__(self, cache: CaughtUpCache, form: Format, key: TopicKey, name: str) -> None:
         self._cache: CaughtUpCache | None = cache  # None after the cache has dropped this topic
         self._topic_entries = cache.topic_entries[form]
         self._whole: list[TopicEntry] = []

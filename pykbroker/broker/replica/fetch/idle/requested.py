@@ -29,7 +29,7 @@ class RequestedPartitions:
         """Returns each topic once."""
         return dict.fromkeys(map(TOPIC_OF, self.rows.values()))
 
-    def without_skipping(self) -> "RequestedPartitions":
+    def without_skipping(self) -> RequestedPartitions:
         return self
 
     def to_read(self) -> Collection[FetchEntry]:

@@ -33,7 +33,7 @@ class _Wait:
     since: float
     is_certain: bool = False
     group: str | None = None
-    transaction: "TransactionMetadata | None" = None
+    transaction: TransactionMetadata | None = None
     pending: TopicPartition | None = None
 
 
@@ -143,7 +143,7 @@ def _first_held(partition: TopicPartition, view: View) -> int | None:
     return replica.log.last_stable_offset
 
 
-def _transaction(wait: _Wait, view: View) -> "TransactionMetadata | None":
+def _transaction(wait: _Wait, view: View) -> TransactionMetadata | None:
     """Returns the transaction that blocks the consumer, or None if another broker coordinates it."""
     runtime, replica = view.broker.transactions.runtime, view.broker.replicas.find(*wait.partition)
     for number in filter(runtime.is_active, runtime.partitions()):

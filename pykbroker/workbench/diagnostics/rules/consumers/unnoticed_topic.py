@@ -121,7 +121,7 @@ def _zookeeper_mode_differs(view: View) -> bool:
     return config.auto_create_topics_enable and not is_leaderless
 
 
-def _known_partitions(seen: GroupView, group: "ClassicGroup") -> dict[str, int]:
+def _known_partitions(seen: GroupView, group: ClassicGroup) -> dict[str, int]:
     """Returns the partition count of each subscribed topic according to the group's assignment."""
     from pykbroker.broker.coordinator.group.classic.subscription import parse_subscription
 

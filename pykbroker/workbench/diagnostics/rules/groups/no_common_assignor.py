@@ -30,7 +30,7 @@ class NoCommonAssignor(Rule):
             yield Finding((group.name, peer.client), text, "error", group.name, client=peer.client or None, lasts=30)
 
 
-def _cause(request: "JoinGroupRequest", group: "Group") -> str | None:
+def _cause(request: JoinGroupRequest, group: Group) -> str | None:
     if isinstance(group, ClassicGroup):
         kind, offers = group.protocol_type or "", [member.protocols for member in group.members.values()]
     elif isinstance(group, ConsumerGroup):

@@ -49,7 +49,7 @@ class BelowMinIsr(Rule):
                 self._rejecting[name] = 0
 
 
-def _text(partition: "Partition", view: View) -> str:
+def _text(partition: Partition, view: View) -> str:
     replicas, brokers = partition.image.replicas, view.broker.image.brokers
     needed = partition.log.config.min_insync_replicas
     missing = [replica for replica in replicas if replica not in partition.isr]

@@ -78,7 +78,7 @@ class SchemaChoices(NamedTuple):
 async def topic_subjects(cluster: Cluster, topic: str) -> list[TopicSubject]:
     """Lists up to 20 subjects that are named TOPIC-value, TOPIC-key, or TOPIC- and their record's name."""
 
-    def named(state: "State") -> Iterator[TopicSubject]:
+    def named(state: State) -> Iterator[TopicSubject]:
         usual = [name for role in (_VALUE, _KEY) for name in state.in_any_context(f"{topic}-{role}")]
         others = [name for name in state.subject_names() if f"{topic}-" in name]
         for name in dict.fromkeys(usual + others):
@@ -129,7 +129,7 @@ def _type_choice(declared: DataType) -> TypeChoice:
     return TypeChoice(declared.text, codec.format, example)
 
 
-def topic_of(state: "State", version: "Version") -> str | None:
+def topic_of(state: State, version: Version) -> str | None:
     """Returns the topic that the version's subject is named after, which may not exist."""
     topic, suffix = _split(version.subject)
     if not topic or suffix in (_KEY, _VALUE):
@@ -148,13 +148,13 @@ def _split(subject: str) -> tuple[str, str]:
     return topic, suffix
 
 
-def _registered(state: "State", schema_id: int, subject: str) -> "tuple[Registered, bool]":
+def _registered(state: State, schema_id: int, subject: str) -> tuple[Registered, bool]:
     """Returns the schema, and whether its version is softly deleted."""
     found = state.by_id(schema_id, subject)
     return found, state.find(found.subject, found.version) is None
 
 
-def _choices(schemas: "list[tuple[Registered, bool]]", used: list[str | None]) -> list[SchemaChoice]:
+def _choices(schemas: list[tuple[Registered, bool]], used: list[str | None]) -> list[SchemaChoice]:
     return [
         SchemaChoice(found.id, found.subject, found.version, found.schema.TYPE, name, _example(found, name), is_deleted)
         for found, is_deleted in schemas
@@ -162,14 +162,14 @@ def _choices(schemas: "list[tuple[Registered, bool]]", used: list[str | None]) -
     ]
 
 
-def _example(found: "Registered", message: str | None) -> str | None:
+def _example(found: Registered, message: str | None) -> str | None:
     from pykbroker.workbench.serde.schema_records import Encoder
 
     lacks_message = found.schema.TYPE == PROTOBUF and message is None
     return None if lacks_message else _generated(Encoder(found.subject, found.id, found.schema, message))
 
 
-def _generated(encoder: "Encoder") -> str | None:
+def _generated(encoder: Encoder) -> str | None:
     """Returns a value as `pykbroker generate` draws it without rules, or None if it finds none that can be edited."""
     from pykbroker.workbench.generating.generator import Generator, Recipe
 
@@ -181,7 +181,7 @@ def _generated(encoder: "Encoder") -> str | None:
     return text if len(text) <= MAX_EXAMPLE_BYTES else None
 
 
-def _messages(found: "Registered", used: list[str | None]) -> list[str | None]:
+def _messages(found: Registered, used: list[str | None]) -> list[str | None]:
     """Returns a Protobuf schema's messages, those of the newest records first. Other formats have only None.
 
     The list starts with None if the user has to choose, because no record shows which of several messages is meant.

@@ -35,7 +35,7 @@ class WireMessages(NamedTuple):
     response: str
 
 
-def decode(exchange: Exchange, image: "MetadataImage") -> WireMessages:
+def decode(exchange: Exchange, image: MetadataImage) -> WireMessages:
     request, response = exchange.request, exchange.response
     is_consumer = getattr(request, "protocol_type", None) in (None, "consumer")
 
@@ -67,7 +67,7 @@ def _is_error_code(field: FieldSchema) -> bool:
 class _Reader(NamedTuple):
     message: str
     version: int
-    image: "MetadataImage"
+    image: MetadataImage
     is_consumer: bool
     hides_error_messages: bool
 

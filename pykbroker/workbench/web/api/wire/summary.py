@@ -34,13 +34,13 @@ class Summary(NamedTuple):
     is_routine: bool
 
 
-async def decoding[T](read: Callable[[Exchange, "MetadataImage"], T], exchange: Exchange, image: "MetadataImage") -> T:
+async def decoding[T](read: Callable[[Exchange, MetadataImage], T], exchange: Exchange, image: MetadataImage) -> T:
     """Calls `read` on the exchange. Uses a worker thread if the exchange is large."""
     work = partial(read, exchange, image)
     return await in_thread(work) if exchange.held > _MAX_BYTES_ON_LOOP else work()
 
 
-def summarize(exchange: Exchange, image: "MetadataImage") -> Summary:
+def summarize(exchange: Exchange, image: MetadataImage) -> Summary:
     api, request, response = exchange.api, exchange.request, exchange.response
     of_request = Entries(f"{api}Request", exchange.version, image, getattr(request, "key_type", -1))
     of_response = Entries(f"{api}Response", exchange.version, image)
@@ -67,7 +67,7 @@ def summarize(exchange: Exchange, image: "MetadataImage") -> Summary:
     return Summary(about, topics, groups, answer, error, is_routine)
 
 
-def error_code(exchange: Exchange, _: "MetadataImage") -> int:
+def error_code(exchange: Exchange, _: MetadataImage) -> int:
     return _failure(exchange, error_of(first_error(exchange.response)))
 
 

@@ -62,6 +62,7 @@ FAMILIES = {
     "any": {},
 }
 ENDINGS = ("wait", "short wait", "sleep", "wait after the stop")
+SLOW_RETRIES_IN_A_BATCH = 951664967  # a seed
 MAX_ATTEMPTS = 6  # of an author, each of which follows one piece of advice
 
 
@@ -261,7 +262,7 @@ def draw(seed: int, family: str) -> tuple[Design, Feeding]:
 
 
 @pytest.mark.parametrize("family", FAMILIES)
-@pytest.mark.parametrize("seed", seeds(3))
+@pytest.mark.parametrize("seed", [*seeds(3), SLOW_RETRIES_IN_A_BATCH])
 async def test_a_faulty_service_never_holds_and_a_correct_one_holds_after_the_advice(seed, family, clock):
     (design, feeding), service = draw(seed, family), SERVICE
     for _ in range(MAX_ATTEMPTS):

@@ -194,7 +194,7 @@ def keeping_of_batch(run: Evidence, service: Service, topic: str, ending: Ending
         if not (ending.has_stopped or service.after_failure == "waits"):
             if ending.may_be_closed:
                 return needs_wait(service, topic)
-            return Keeping(Kind.SUSPECT, [*lines, _WAITS[2]], "waits")
+            return Keeping(Kind.SUSPECT, [*lines, *_WAITS[1:]], "waits")
         if doubt := _doubt_about_restart(run, hand.inputs):
             return doubt
     later = len(records) - hand.received_count  # Each of these may account for one kept record.

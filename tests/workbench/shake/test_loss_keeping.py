@@ -151,6 +151,12 @@ def test_an_uncommitted_rest_of_a_batch_needs_a_wait_if_the_test_may_have_stoppe
     assert "one of the kit's waits" in result.lines[0]
 
 
+def test_a_service_that_is_still_within_its_batch_is_advised_to_wait_longer():
+    result = keeping_of_batch(run_of("> > out:a!", 2), SERVICE, "out", IDLE)
+    assert result.kind is Kind.SUSPECT
+    assert "raise wait_seconds" in " ".join(result.lines)
+
+
 @pytest.mark.parametrize(("ending", "after_failure"), [(STOPPED, "unknown"), (IDLE, "waits")])
 @pytest.mark.parametrize(("start", "kind"), [("first=0", Kind.HELD), ("end=0", Kind.SUSPECT)])
 def test_an_uncommitted_rest_of_a_batch_holds_only_if_a_restart_repeats_it(start, kind, ending, after_failure):

@@ -211,6 +211,7 @@ def test_only_the_only_voter_was_its_own_controller(
 ) -> None:
     monkeypatch.setattr(member, "configure", lambda: None)
     monkeypatch.setattr(member._Session, "_keep_open", lambda *_: None)
+    monkeypatch.setattr(member.Presence, "keep", lambda _: None)  # its thread would poll port 2181 for ever
     write_meta_properties(Files(), str(tmp_path), MetaProperties("cluster", 1, Uuid.random()))
     (log := tmp_path / METADATA_DIRECTORY).mkdir()
     records = [(control.LEADER_CHANGE, control.leader_change(voters[0], voters))]

@@ -16,7 +16,7 @@ from compat_tests.diagnostics.every_client.programs import build
 from compat_tests.ended_members.streams_restarter import streams_restarter
 from tools.bench import broker_outage, compose_restart, loads
 from tools.bench.processes import PROCESS_TIMEOUT, ROOT, Broker, Kafka
-from tools.bench.wire import Wire, batch_of, produce_error, produce_frame
+from tools.bench.wire import Wire, batch_of, produce_frame
 from tools.image.trial import programs
 from tools.oracle.jars import SMALL, brief, jars
 
@@ -112,8 +112,7 @@ def _killed_client(client: str, broker: Broker, folder: Path) -> dict[str, float
 
 def _produce(broker: Broker, topic: str) -> None:
     with Wire(broker.address) as wire:
-        if error := produce_error(wire.ask(produce_frame(topic, 0, batch_of(1, 10)))):
-            raise RuntimeError(f"the record was rejected: error {error}")
+        loads.until_accepted(wire, produce_frame(topic, 0, batch_of(1, 10)))
 
 
 @contextmanager

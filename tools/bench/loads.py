@@ -42,7 +42,7 @@ def new_topic(address: Address, partitions: int) -> str:
     with Wire(address) as wire:
         _create_topic(wire, topic, partitions)
         for partition in range(partitions):
-            _until_accepted(wire, produce_frame(topic, partition, probe))
+            until_accepted(wire, produce_frame(topic, partition, probe))
     return topic
 
 
@@ -61,8 +61,8 @@ def _create_topic(wire: Wire, topic: str, partitions: int) -> None:
         raise RuntimeError(f"the topic was not created: error {error}")
 
 
-def _until_accepted(wire: Wire, produce: bytes) -> None:
-    """Retries a Produce until it succeeds, because Kafka's brokers learn of a new topic with a delay."""
+def until_accepted(wire: Wire, produce: bytes) -> None:
+    """Retries a Produce until it succeeds, because Kafka's brokers become leaders with a delay."""
     deadline = time.monotonic() + LOAD_TIMEOUT
     while error := produce_error(wire.ask(produce)):
         if time.monotonic() > deadline:
@@ -104,13 +104,13 @@ def first_record(address: Address) -> None:
     """Auto-creates a topic and produces one record to it with acks=all."""
     with Wire(address) as wire:
         wire.ask(metadata_frame("first"))
-        _until_accepted(wire, produce_frame("first", 0, batch_of(1, 10), acks=-1))
+        until_accepted(wire, produce_frame("first", 0, batch_of(1, 10), acks=-1))
 
 
 def await_record(address: Address, topic: str, partition: int) -> None:
     """Produces one record with acks=all, retrying until the partition has a leader."""
     with Wire(address) as wire:
-        _until_accepted(wire, produce_frame(topic, partition, batch_of(1, 10), acks=-1))
+        until_accepted(wire, produce_frame(topic, partition, batch_of(1, 10), acks=-1))
 
 
 def raw_produce(address: Address, topic: str, batches: int, batch: bytes | None = None) -> float:

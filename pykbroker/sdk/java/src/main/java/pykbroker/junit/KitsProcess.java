@@ -13,8 +13,8 @@ import java.util.function.Supplier;
 
 /** Runs `pykbroker kits`, which exits when this JVM's end closes the pipe to its standard input. */
 final class KitsProcess {
-    private static final String INSTALL = "Install or upgrade it with `uv tool install`, as pykbroker's README describes,"
-        + " or set the environment variable PYKBROKER to the path of the program.";
+    private static final String INSTALL = "Install or upgrade it with `uv tool install`, as pykbroker's README"
+        + " describes, or set the environment variable PYKBROKER to the path of the program.";
     private static final String READY = "pykbroker http: ";
     private static final int START_TIMEOUT_SECONDS = 120;
     private static final int MAX_ERROR_CHARACTERS = 20_000;

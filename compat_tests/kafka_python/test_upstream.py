@@ -50,20 +50,22 @@ sasl.jaas.config={jaas_config}
 }
 SCRIPTS = ("kafka-storage.sh", "kafka-topics.sh")
 
-# Removes a race in the client. If a consumer subscribes while its first Metadata request is in flight, the response
+# Removes a race in the client. If a consumer gets its topics while a Metadata request is in flight, the response
 # cancels the pending update, and the consumer does not request its topics for five minutes.
-BOOTSTRAP_FIRST = """
-from kafka import KafkaConsumer
+REFRESH_AGAIN = """
+from kafka.cluster import ClusterMetadata
 
-subscribe = KafkaConsumer.subscribe
-
-
-def subscribe_after_bootstrap(consumer, *arguments, **options):
-    consumer.bootstrap(30_000)
-    return subscribe(consumer, *arguments, **options)
+refresh = ClusterMetadata._do_refresh_metadata
 
 
-KafkaConsumer.subscribe = subscribe_after_bootstrap
+async def refresh_again_for_new_topics(cluster, node_id):
+    requested = set(cluster._topics)
+    await refresh(cluster, node_id)
+    if cluster._topics != requested:
+        cluster.request_update()
+
+
+ClusterMetadata._do_refresh_metadata = refresh_again_for_new_topics
 """
 
 
@@ -81,7 +83,7 @@ def source(tmp_path_factory: pytest.TempPathFactory) -> Path:
     root = next(path for path in folder.iterdir() if path.is_dir())
     (root / "test" / "__init__.py").touch()
     shutil.copy(Path(__file__).with_name("upstream_service.py"), root / "test" / "service.py")
-    (root / "bootstrap_first.py").write_text(BOOTSTRAP_FIRST, "utf-8")
+    (root / "refresh_again.py").write_text(REFRESH_AGAIN, "utf-8")
     (resources := root / "servers" / "resources" / "default").mkdir(parents=True)
     for name, template in TEMPLATES.items():
         (resources / name).write_text(template, "utf-8")
@@ -107,7 +109,7 @@ def source(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def test_integration_suite_passes(source: Path, tmp_path: Path, selection: str, count: int) -> None:
     command = [sys.executable, "-m", "pytest", "test/integration", "-q", "-rfEs", "--tb=short", "-k", selection]
     command += ["-p", "no:cacheprovider", "-p", "no:trio", "-o", "log_level=ERROR", "-o", "addopts=", "--timeout", "60"]
-    command += ["-p", "no:asyncio", "-p", "no:anyio", "-p", "no:time_machine", "-p", "bootstrap_first"]
+    command += ["-p", "no:asyncio", "-p", "no:anyio", "-p", "no:time_machine", "-p", "refresh_again"]
     log = tmp_path / "brokers.stderr"
     # The TLS fixture passes its folder to a shell without quotes, so the path must be plain.
     with tempfile.TemporaryDirectory(dir="/tmp") as scratch:
